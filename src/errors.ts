@@ -43,6 +43,7 @@ import { syncErrors } from './errors/sync.ts';
 import { traceErrors } from './errors/trace.ts';
 import { tunnelErrors } from './errors/tunnel.ts';
 import { vipErrors } from './errors/vip.ts';
+import { volumeErrors } from './errors/volume.ts';
 
 /**
  * The definition of an error: a sentence with {placeholders}, and what the operator can do about
@@ -103,6 +104,7 @@ export const errorRegistry = {
   ...traceErrors,
   ...tunnelErrors,
   ...vipErrors,
+  ...volumeErrors,
 } as const satisfies Record<string, ErrorSpec>;
 
 export type ErrorCode = keyof typeof errorRegistry;

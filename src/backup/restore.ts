@@ -28,6 +28,8 @@ export interface RestoreRepository {
 export interface RestorePorts {
   readonly module: string;
   readonly dirs: readonly string[];
+  /** Where the note lies, if not in `dirs`. */
+  readonly noteDirs?: readonly string[];
   readonly skip: readonly SkipPattern[];
   readonly repository: RestoreRepository;
   readonly files: (step: FileStep) => Promise<void>;
@@ -40,7 +42,7 @@ export async function restore(
   order: RestoreOrder,
   unfinished: RestoreNote | null,
 ): Promise<void> {
-  const { module, dirs, skip, repository, files, report } = ports;
+  const { module, dirs, noteDirs = dirs, skip, repository, files, report } = ports;
   const { id, backup } = order;
   const source = await repository.open(backup);
   const touched = (unfinished?.dirs ?? []).filter((dir) => isWithin(dir, dirs));
@@ -55,18 +57,18 @@ export async function restore(
   report({ phase: 'removing', saved });
   if (unfinished !== null) {
     // That attempt may have filled the disk, so that a new note would not fit.
-    await files({ step: 'syncNote', dirs });
+    await files({ step: 'syncNote', dirs: noteDirs });
     await files({ step: 'clear', dirs: touched, skip });
   }
   const note: RestoreNote = { version: 1, id, backup, saved, dirs: source.dirs, isComplete: false };
-  await files({ step: 'writeNote', dirs, note });
+  await files({ step: 'writeNote', dirs: noteDirs, note });
   await files({ step: 'clear', dirs: source.dirs, skip });
   report({ phase: 'writing' });
   await source.write();
   report({ phase: 'syncing' });
   await files({ step: 'flush', dirs: source.dirs, skip });
-  await files({ step: 'writeNote', dirs, note: { ...note, isComplete: true } });
-  await files({ step: 'removeNote', dirs });
+  await files({ step: 'writeNote', dirs: noteDirs, note: { ...note, isComplete: true } });
+  await files({ step: 'removeNote', dirs: noteDirs });
 }
 
 async function savePresent(ports: RestorePorts, { save }: RestoreOrder): Promise<string | null> {

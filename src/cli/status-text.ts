@@ -11,6 +11,7 @@ import type {
   NodeStatus,
   PeerStatus,
   ReplicaStatus,
+  VolumeStatus,
 } from '../contract/agent.ts';
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
@@ -334,6 +335,14 @@ function backlogRows({ backlog, engine }: ReplicaStatus): readonly (readonly [st
   return [['backlog', rate === 0 ? text : `${text}; writes are limited to ${bytesText(rate)}/s`]];
 }
 
+function volumeText({ dir, store, configuredBytes, sizeBytes, freeBytes }: VolumeStatus): string {
+  const space =
+    sizeBytes === null || freeBytes === null
+      ? `${bytesText(configuredBytes)}, not mounted here`
+      : `${bytesText(freeBytes)} of ${bytesText(sizeBytes)} free`;
+  return `${dir}: ${space}; its image is in ${store}`;
+}
+
 /**
  * Returns the figures of the replication engine that operators need first, or all of them with
  * `detail`.
@@ -353,7 +362,10 @@ function replicaRows(
     ],
     ['epoch', String(replica.epoch)],
     ['port', String(replica.port)],
-    ...replica.directories.map((dir) => ['directory', dir] as const),
+    ...replica.directories.map((dir) => {
+      const volume = replica.volumes?.find(({ store }) => store === dir);
+      return volume ? (['volume', volumeText(volume)] as const) : (['directory', dir] as const);
+    }),
     [
       'changes',
       replica.role === 'prim'

@@ -23,9 +23,9 @@ export function readBackup(service: Element, fields: Fields): Pick<ModuleConfig,
   };
   const repository =
     parseRepository(fields.raw(element, 'repository')) ?? refuse('repository', repositoryForm);
-  const dirs = childrenOf(childOf(service, 'rfs'), 'replicated').map((one) =>
-    fields.raw(one, 'dir').trim().replace(/\/*$/, '/'),
-  );
+  const dirs = ['replicated', 'volume']
+    .flatMap((name) => childrenOf(childOf(service, 'rfs'), name))
+    .map((one) => fields.raw(one, 'dir').trim().replace(/\/*$/, '/'));
   if (dirs.length === 0) {
     const wanted = '<rfs>, because <backup> saves the replicated directories';
     fields.problems.error('HF-CONFIG-014', element.line, { element: 'service', wanted });

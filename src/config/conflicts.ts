@@ -1,7 +1,7 @@
 import { HoldfastError } from '../errors.ts';
 import type { ModuleConfig, VirtualAddr } from './model.ts';
 import { sharedFloatingIps } from './provider.ts';
-import { nested } from './rfs.ts';
+import { nested, pathsOf } from './rfs.ts';
 import { isLinkLocal } from './values.ts';
 import { groupsMax, mirrorGroups, mirrorRules, rulesMax, vipsMax } from './vip.ts';
 
@@ -105,8 +105,13 @@ export function virtualAddrsOf(module: ModuleConfig): readonly string[] {
   return vipsOf(module, null).map(({ addr }) => addr);
 }
 
-export const replicatedDirsOf = ({ rfs }: ModuleConfig): string[] =>
-  rfs?.directories.map(({ dir }) => dir) ?? [];
+/** Returns where the application has its replicated files. For a volume, that is not where the engine has them. */
+export const replicatedDirsOf = ({ rfs }: Pick<ModuleConfig, 'rfs'>): string[] =>
+  rfs?.directories.map(({ dir, volume }) => volume?.dir ?? dir) ?? [];
+
+/** Also returns the stores of the volumes. */
+export const replicatedPathsOf = ({ rfs }: ModuleConfig): string[] =>
+  rfs?.directories.flatMap(pathsOf) ?? [];
 
 /** Finds mirrors that replicate the same files or use the same replication port. */
 function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
@@ -114,7 +119,7 @@ function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
   const seen: { readonly name: string; readonly dir: string }[] = [];
   const ports = new Map<number, string>();
   for (const { name: other, rfs } of modules) {
-    for (const { dir } of rfs?.directories ?? []) {
+    for (const dir of rfs?.directories.flatMap(pathsOf) ?? []) {
       const clash = seen.find((entry) => entry.name !== other && nested(entry.dir, dir));
       if (clash === undefined) seen.push({ name: other, dir });
       else {
@@ -124,7 +129,7 @@ function sharedReplicas(modules: readonly ModuleConfig[]): HoldfastError[] {
     }
     const journal = rfs?.journalDir;
     const owner =
-      journal && modules.find((one) => replicatedDirsOf(one).some((dir) => nested(dir, journal)));
+      journal && modules.find((one) => replicatedPathsOf(one).some((dir) => nested(dir, journal)));
     if (owner) {
       const reason = `use ${journal} both for a journal and for replicated files`;
       errors.push(new HoldfastError('HF-CONFIG-078', { name: owner.name, other, reason }));

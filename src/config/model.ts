@@ -529,6 +529,8 @@ export interface ReplicatedDir {
   readonly toCheck: readonly string[];
   /** The SELinux context of all files in the mount. Without it, the policy chooses one. */
   readonly context?: string;
+  /** Present if this directory is the store of a volume, which is mounted at that other `dir`. */
+  readonly volume?: { readonly dir: string; readonly bytes: number };
   readonly line: number;
 }
 

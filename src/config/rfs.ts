@@ -14,6 +14,7 @@ import type {
 } from './model.ts';
 import { suggestion } from './suggest.ts';
 import { formatSize, parseSize } from './values.ts';
+import { defaultStoreOf, volumeBytes } from './volumes.ts';
 import type { Element } from './xml.ts';
 
 /**
@@ -109,7 +110,7 @@ function readJournalDir(
   fields: Fields,
 ): string {
   const value = posix.resolve('/', fields.text(rfs, 'journaldir'));
-  const dir = directories.find((one) => value === '/' || nested(one.dir, value))?.dir;
+  const dir = directories.flatMap(pathsOf).find((one) => value === '/' || nested(one, value));
   if (dir !== undefined) {
     fields.problems.error('HF-CONFIG-139', fields.line(rfs, 'journaldir'), { value, dir });
   }
@@ -160,7 +161,7 @@ export function readNetwork(
       element: 'flow',
       parent: 'rfs',
       reason,
-      allowed: '<replicated>, <distant>, one <flow>',
+      allowed: '<replicated>, <volume>, <distant>, one <flow>',
     };
     fields.problems.error('HF-CONFIG-011', second.line, values);
   }
@@ -273,7 +274,8 @@ function readDistant(
 
 function readDirectories(rfs: Element, fields: Fields): ReplicatedDir[] {
   const { problems } = fields;
-  const elements = childrenOf(rfs, 'replicated');
+  // The engine knows the directories by their positions.
+  const elements = rfs.children.filter(({ name }) => name === 'replicated' || name === 'volume');
   if (elements.length === 0) {
     problems.error('HF-CONFIG-014', rfs.line, { element: 'rfs', wanted: '<replicated>' });
   }
@@ -282,35 +284,62 @@ function readDirectories(rfs: Element, fields: Fields): ReplicatedDir[] {
     problems.error('HF-CONFIG-089', elements[directoriesMax]?.line ?? rfs.line, values);
   }
   const seen: ReplicatedDir[] = [];
+  const places: { readonly other: string; readonly first: number }[] = [];
   for (const element of elements) {
-    const directory = readDirectory(element, fields);
-    const clash = seen.find((other) => nested(other.dir, directory.dir));
-    if (clash !== undefined) {
-      const values = { value: directory.dir, other: clash.dir, first: clash.line };
-      problems.error('HF-CONFIG-114', fields.line(element, 'dir'), values);
+    const directory = (element.name === 'volume' ? readVolume : readDirectory)(element, fields);
+    for (const value of pathsOf(directory)) {
+      const clash = places.find(({ other }) => nested(other, value));
+      places.push({ other: value, first: directory.line });
+      if (clash === undefined) continue;
+      problems.error('HF-CONFIG-114', fields.line(element, 'dir'), { value, ...clash });
+      break;
     }
     const [first] = seen;
     if (first !== undefined && JSON.stringify(first.skip) !== JSON.stringify(directory.skip)) {
       const values = { value: directory.dir, other: first.dir, first: first.line };
-      problems.error('HF-CONFIG-120', element.line, values);
+      if (first.volume) problems.error('HF-VOLUME-005', first.line, { other: element.line });
+      else if (directory.volume)
+        problems.error('HF-VOLUME-005', element.line, { other: first.line });
+      else problems.error('HF-CONFIG-120', element.line, values);
     }
     seen.push(directory);
   }
   return seen;
 }
 
+/** Returns the paths that a directory occupies. A volume has two. */
+export const pathsOf = ({ dir, volume }: ReplicatedDir): string[] =>
+  volume === undefined ? [dir] : [volume.dir, dir];
+
+function readPath(element: Element, attribute: string, fields: Fields): string {
+  const { problems } = fields;
+  const value = fields.raw(element, attribute);
+  const dir = value.length > 1 ? value.replace(/\/$/, '') : value;
+  const reason = whyNotDirectory(dir);
+  const line = fields.line(element, attribute);
+  const { etc, state, run, log } = paths();
+  const own = [etc, state, run, log].find((folder) => nested(folder, dir));
+  if (reason !== null) {
+    const code = element.name === 'volume' ? 'HF-VOLUME-006' : 'HF-CONFIG-113';
+    problems.error(code, line, { attribute, value, reason });
+  } else if (own !== undefined) problems.error('HF-CONFIG-115', line, { value, own });
+  return dir;
+}
+
+function readVolume(element: Element, fields: Fields): ReplicatedDir {
+  const dir = readPath(element, 'dir', fields);
+  return {
+    dir: fields.given(element, 'store') ? readPath(element, 'store', fields) : defaultStoreOf(dir),
+    skip: [],
+    toCheck: [],
+    volume: { dir, bytes: sizeWithin(element, 'size', volumeBytes, fields) },
+    line: element.line,
+  };
+}
+
 function readDirectory(element: Element, fields: Fields): ReplicatedDir {
   const { problems } = fields;
-  const value = fields.raw(element, 'dir');
-  const dir = value.length > 1 ? value.replace(/\/$/, '') : value;
-  const why = whyNotDirectory(dir);
-  const line = fields.line(element, 'dir');
-  if (why !== null) problems.error('HF-CONFIG-113', line, { value, reason: why });
-  else {
-    const { etc, state, run, log } = paths();
-    const own = [etc, state, run, log].find((folder) => nested(folder, dir));
-    if (own !== undefined) problems.error('HF-CONFIG-115', line, { value, own });
-  }
+  const dir = readPath(element, 'dir', fields);
   const skip = childrenOf(element, 'notreplicated').flatMap((child) => readSkip(child, fields));
   const toCheck = childrenOf(element, 'tocheck').flatMap((child) => {
     const path = relative(child, 'path', fields);

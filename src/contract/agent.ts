@@ -150,7 +150,10 @@ export interface ReplicaStatus {
   readonly epoch: number;
   /** The TCP port for replication. */
   readonly port: number;
+  /** What the engine replicates. For a volume, that is its store. */
   readonly directories: readonly string[];
+  /** Absent if the mirror has none. */
+  readonly volumes?: readonly VolumeStatus[];
   /** The distant copies that a primary supplies, in the order of the configuration. */
   readonly distant: readonly DistantStatus[];
   /**
@@ -164,6 +167,17 @@ export interface ReplicaStatus {
   readonly engine: Readonly<Record<string, string>>;
   /** The last comparison since the module was started, or null. */
   readonly verify: VerifyStatus | null;
+}
+
+export interface VolumeStatus {
+  /** Where the primary mounts it. */
+  readonly dir: string;
+  /** The replicated directory that holds its image. */
+  readonly store: string;
+  readonly configuredBytes: number;
+  /** The figures of its file system, as `df` shows them; null unless it is mounted on this server. */
+  readonly sizeBytes: number | null;
+  readonly freeBytes: number | null;
 }
 
 /** An automatic mirror, as this server sees it. */

@@ -19,6 +19,10 @@ export interface ProtectOrder {
   readonly arrival?: string | undefined;
   /** Directories to replicate in addition to those that are found. */
   readonly dirs?: readonly string[] | undefined;
+  /** Directories to replicate as volumes, whether or not they are found. */
+  readonly volumes?: readonly string[] | undefined;
+  /** The size of each of them, such as `20G`. By default, each has room for twice its files. */
+  readonly volumeSize?: string | undefined;
   /** Directories that are found, but are to stay on each server. */
   readonly ignore?: readonly string[] | undefined;
   /** By default, the preset decides, and an unknown application becomes a mirror. */
@@ -50,6 +54,8 @@ export interface PlannedDirectory {
   readonly path: string;
   /** How it was found, such as `StateDirectory=`. */
   readonly source: string;
+  /** Present if it becomes a volume, whose image of that size lies in `store`. */
+  readonly volume?: { readonly store: string; readonly bytes: number };
 }
 
 /** What `protect` has found, and what it would do. */

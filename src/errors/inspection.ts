@@ -78,7 +78,7 @@ export const inspectionErrors = {
   },
   'HF-RISK-069': {
     sentence: 'a takeover may lose confirmed data: {text}',
-    hint: 'Change that setting of the application, or give <rfs> of the module ack="strict".',
+    hint: 'Change that setting of the application, or give <rfs> of the module ack="strict", which does not help on a volume.',
   },
   'HF-RISK-070': {
     sentence: 'the link {link} leads to {path}, which is not replicated',

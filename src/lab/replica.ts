@@ -27,6 +27,8 @@ export interface ReplicaOptions {
   readonly async?: 'none' | 'second';
   readonly ringBytes?: number;
   readonly journalBytes?: number;
+  /** The directory is the store of a volume. */
+  readonly isStore?: boolean;
 }
 
 const certificates = '/run/replica-pki';
@@ -146,6 +148,7 @@ export class ReplicaPair {
       async: options.async ?? 'none',
       ring: options.ringBytes ?? 64 << 20,
       journal: options.journalBytes ?? 256 << 20,
+      ...(options.isStore === true && { reserved: 1 }),
     };
     const second = await ReplicaProcess.start(other, options.name);
     const prim = await ReplicaProcess.start(first, options.name);

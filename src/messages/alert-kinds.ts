@@ -354,6 +354,7 @@ const moduleKinds = {
   arbiter: ofModule(209, 'arbiter', 'shown', 'The arbiter of a mirror cannot be used.', 'Repair the arbiter: without it, a failure would not be survived.', { shared: 'cluster/module.{module}.arbiter' }),
   local: ofModule(210, 'local', 'yes', 'The copy of a mirror on this server has failed.', why, { hold: 'none' }),
   disk: ofModule(211, 'disk', 'yes', 'The disk of a mirror does not respond.', 'Look at `dmesg`, and repair the disk.', { hold: 'short' }),
+  volume: ofModule(340, 'volume', 'no', 'A volume is nearly full, or cannot grow.', 'Remove files, or raise the `size` of its `<volume>`, which needs that much more room on every server.'),
   full: ofModule(278, 'full', 'yes', 'Writes to a replicated directory have failed for lack of space.', 'Free up space on this server, or raise the quota. An automatic mirror moves by itself if the disk is full and the other server has room.', { hold: 'none' }),
   engine: ofModule(212, 'engine', 'yes', 'The replication of a mirror has ended unexpectedly.', why, { hold: 'none' }),
   differs: ofModule(213, 'differs', 'yes', 'A comparison has found differences between the copies.', '`holdfast verify {module}` lists them.'),

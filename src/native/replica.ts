@@ -99,7 +99,7 @@ function pairs(values: ReplicaValues): (readonly [string, string])[] {
   });
 }
 
-function parseValues(words: readonly string[]): Record<string, string> {
+export function parseValues(words: readonly string[]): Record<string, string> {
   const values: Record<string, string> = {};
   for (const word of words) {
     const at = word.indexOf('=');

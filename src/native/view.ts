@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { type ErrorCode, HoldfastError } from '../errors.ts';
 import { start } from '../system/spawn.ts';
 import { decodeValue, encodeValue, replicaProgram } from './replica.ts';
+import { showing, type VolumePlace } from './volume.ts';
 
 /** The version of the control socket that added views. */
 export const viewsSinceVersion = 8;
@@ -13,6 +14,8 @@ export interface ViewSource {
   readonly module: string;
   /** The control socket of the standby's engine. */
   readonly control: string;
+  /** Without these, the view shows only their images. */
+  readonly volumes?: readonly VolumePlace[];
   /** Also shows the standby's own files in paths that are not replicated. */
   readonly withLocalFiles?: boolean;
   /** Replaces the engine's bound on the memory of the view. */
@@ -88,12 +91,14 @@ const valuesIn = (line: string, key: string): string[] =>
 
 const valueIn = (line: string, key: string): string => valuesIn(line, key)[0] ?? '';
 
-function momentOf(line: string): ViewMoment {
+function momentOf(line: string, volumes: readonly VolumePlace[]): ViewMoment {
   return {
     wallMs: Number(valueIn(line, 'time_ms')),
     isConnected: valueIn(line, 'peer') === 'connected',
     pid: Number(valueIn(line, 'pid')),
-    dirs: valuesIn(line, 'dir'),
+    dirs: valuesIn(line, 'dir').map(
+      (dir) => volumes.find(({ store }) => store === dir)?.dir ?? dir,
+    ),
   };
 }
 
@@ -118,7 +123,7 @@ function endOf(module: string, line: string, exit: number | string): ViewEnd {
  * their reads fails.
  */
 export function startInView(
-  { module, control, withLocalFiles = false, memoryBytes, before = [] }: ViewSource,
+  { module, control, withLocalFiles = false, memoryBytes, before = [], volumes = [] }: ViewSource,
   command: readonly string[],
   { stdio = ['pipe', 'pipe', 'pipe'], ...options }: ViewSpawnOptions = {},
 ): View {
@@ -127,7 +132,14 @@ export function startInView(
     ...(withLocalFiles ? ['local=1'] : []),
     ...(memoryBytes === undefined ? [] : [`memory=${memoryBytes}`]),
   ].join(' ');
-  const [file = '', ...args] = [...before, replicaProgram, '--view', request, ...command];
+  const [file = '', ...args] = [
+    ...before,
+    replicaProgram,
+    '--view',
+    request,
+    ...showing(volumes),
+    ...command,
+  ];
   const child = start(file, args, { ...options, stdio: [...stdio, 'pipe'] });
   // A process that could not be started has no streams.
   const report = child.pid === undefined ? null : child.stdio[reportFd];
@@ -142,7 +154,7 @@ export function startInView(
     createInterface(report)
       .on('error', () => undefined) // 'close' follows
       .on('line', (line) => {
-        if (line.startsWith('began ')) resolve(momentOf(line));
+        if (line.startsWith('began ')) resolve(momentOf(line, volumes));
         else verdict = line;
       });
   });

@@ -23,6 +23,7 @@ import { answersAt, openPorts, placesText, portText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import { ask, type Team } from './servers.ts';
 import { linksToKeep } from './unit-links.ts';
+import { beginCopy, plannedVolumes } from './volume-files.ts';
 
 export interface Attempt {
   readonly id: string;
@@ -107,6 +108,10 @@ async function install(
     await ask(team, node, { step: 'take', module, assignment, archive, files, lan: lans[0] ?? '' });
   }
   for (const node of servers.slice(1)) await deliverJobs(team, module, node);
+  for (const volume of plannedVolumes(plan)) {
+    tell('copy', `copying ${volume.dir} into its volume, while the application runs`);
+    await beginCopy(volume, attempt.signal);
+  }
 }
 
 function stageOn(node: string, team: Team, planned: Planned, attempt: Attempt): Stage {

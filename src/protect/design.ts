@@ -2,6 +2,7 @@
 import { needsRightSource } from '../agent/path/datagrams.ts';
 import { protectComments, userconfig } from '../agent/templates/history.ts';
 import { isProxied, withArrival } from '../config/arrival-option.ts';
+import { formatSize } from '../config/values.ts';
 import { element, type Lines, unlessEmpty, userconfigFile } from '../config/xml-writer.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { presetFiles, templateWith } from '../presets/module-files.ts';
@@ -77,7 +78,11 @@ function mirrorXml(design: Design): Lines {
     'notreplicated',
     unique(app.presets.flatMap((one) => one.notReplicated ?? [])),
   );
-  const dirs = app.directories.map(({ path }) => element('replicated', { dir: path }, skipped));
+  const dirs = app.directories.map(({ path: dir, volume }) =>
+    volume === undefined
+      ? element('replicated', { dir }, skipped)
+      : element('volume', { dir, size: formatSize(volume.bytes), store: volume.store }),
+  );
   const exported = app.presets.some((one) => one.exported) && { export: 'on' };
   const interfaces = vips.map((addr) =>
     element(

@@ -164,7 +164,7 @@ async function examine(team: Team, again: Repetition, app: Application) {
 
 async function obstaclesOf(
   { agent }: Team,
-  { states }: Repetition,
+  { states, installed }: Repetition,
   app: Application,
   { restarts, dirs, inner: [inner] = [], assignment: { plan } }: Extension,
 ) {
@@ -178,6 +178,9 @@ async function obstaclesOf(
     restarts && mode === 'mirror' && late !== undefined && 'both servers must be ready for that',
     restarts && mode === 'farm' && 'this unit would need a restart of the whole farm',
     ...app.everywhere.map((unit) => `${unit} needs a module of its own`),
+    ...installed.volumes
+      .filter(({ dir, store }) => isWithin(dir, dirs) || isWithin(store, dirs))
+      .map(({ dir }) => `a replicated directory cannot contain the volume ${dir}`),
   ];
   const errors = [
     ...reasons.flatMap((reason) => (reason === false ? [] : notNow(module, reason))),

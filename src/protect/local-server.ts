@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
@@ -13,7 +14,9 @@ import { readNote } from '../backup/restore-note.ts';
 import { hasNamesake } from '../cluster/modules/first-start.ts';
 import { stopOn } from '../cluster/modules/undo.ts';
 import { allClientAddrsOf } from '../config/arrival.ts';
+import { replicatedDirsOf } from '../config/conflicts.ts';
 import { parseModuleConfig } from '../config/module.ts';
+import { volumesOf } from '../config/volumes.ts';
 import type { Agent, ModuleStatus } from '../contract/agent.ts';
 import { fullUnitName } from '../core/checks/unit-properties.ts';
 import type { SyncChange } from '../contract/answers/audit.ts';
@@ -23,6 +26,7 @@ import { searchHolders } from '../native/replica.ts';
 import { ifMissing, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
+import { makeFolders } from '../system/safe-path.ts';
 import { DurableFile } from '../system/store.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 import { within } from '../system/time-limit.ts';
@@ -44,6 +48,15 @@ import type { Step, StepOf } from './steps.ts';
 import type { survey, SurveyOrder } from './survey.ts';
 import { addLinks, isBootMask, linkedFiles, missingLinks, removeLinks } from './unit-links.ts';
 import { statesOf, withHelpers, withoutLostTimers } from './unit-states.ts';
+import {
+  finishCopy,
+  giveBack,
+  plannedVolumes,
+  clearStore,
+  type Shortage,
+  shortageOf,
+  withConfiguredVolumes,
+} from './volume-files.ts';
 
 export { statesOf };
 
@@ -58,15 +71,22 @@ export interface ServerState {
   /** A server that cannot extend a module omits this. */
   readonly isExtending?: boolean;
   readonly isHalfRestored?: boolean;
+  /** Present if the files of a volume that is mounted here would not fit into its directory. */
+  readonly shortage?: Shortage | undefined;
 }
 
 export const surveyMs = 180_000;
 
 const dirsOf = ({ plan }: ProtectRecord): string[] => plan.directories.map(({ path }) => path);
 
+const storesOf = ({ plan }: ProtectRecord): string[] =>
+  plannedVolumes(plan).map(({ store }) => store);
+/** Returns the directories that make way for a copy. */
+const placesOf = (record: ProtectRecord): string[] => [...dirsOf(record), ...storesOf(record)];
+
 /** A disk that fails must not keep a module from being removed. */
 async function hasRestoreNote(record: ProtectRecord): Promise<boolean> {
-  return (await within(5000, readNote(dirsOf(record)), () => null).catch(() => null)) !== null;
+  return (await within(5000, readNote(placesOf(record)), () => null).catch(() => null)) !== null;
 }
 
 async function relink({ links }: ProtectRecord): Promise<void> {
@@ -121,7 +141,8 @@ export class LocalServer {
         name,
         units,
         vips: config === null ? [] : allClientAddrsOf(config),
-        dirs: config?.rfs?.directories.map(({ dir }) => dir) ?? [],
+        dirs: config === null ? [] : replicatedDirsOf(config),
+        volumes: config === null ? [] : volumesOf(config),
         ignored: config?.inspect?.ignored ?? [],
         compared: config?.inspect?.compared ?? [],
         ack: config?.rfs?.ack ?? null,
@@ -175,6 +196,14 @@ export class LocalServer {
     });
   }
 
+  /** Does nothing unless the module is complete, and no `unprotect` has begun. */
+  unlessEnding(module: string, work: () => Promise<void>): Promise<void> {
+    return this.#turns.take(module, async () => {
+      const record = await this.#read(module);
+      if (record?.isDone === true && record.ending === null) await work();
+    });
+  }
+
   async carryOut(step: Step): Promise<ServerState | ServerSurvey> {
     if (step.step === 'survey') return this.survey(step.order);
     const { module } = step;
@@ -182,9 +211,11 @@ export class LocalServer {
       step.step === 'state' ? [] : await this.#turns.take(module, () => this.#change(step));
     const found = await this.#read(module);
     const record = found && { id: found.id, isDone: found.isDone, ending: found.ending };
+    const status = this.#status(module);
     return {
       node: this.#agent.node,
-      status: this.#status(module),
+      status,
+      shortage: await shortageOf(status?.replica?.volumes ?? []),
       record,
       notes,
       isExtending: found?.open !== undefined,
@@ -213,7 +244,7 @@ export class LocalServer {
     else if (step.step === 'extend') await this.#extensionSteps(record).adopt(step.extension);
     else if (step.step === 'stop') await this.#stop(record);
     else if (step.step === 'decide') await this.#write({ ...record, ending: step.ending });
-    else return this.#release({ ...record, ending: step.ending });
+    else return this.#release(await this.#withVolumes({ ...record, ending: step.ending }));
     return [];
   }
 
@@ -338,11 +369,13 @@ export class LocalServer {
     await systemctl('stop', await withHelpers(units));
     if (dirsOf(record).length > 0) refuseHolders(module, await searchHolders(dirsOf(record)));
     if (mode === 'farm') await this.#agent.command(module, 'start');
-    else if (servers[0] === this.#agent.node) await this.#lead(module);
+    else if (servers[0] === this.#agent.node) await this.#lead(record);
     else await this.#follow(record);
   }
 
-  async #lead(module: string): Promise<void> {
+  async #lead({ plan }: ProtectRecord): Promise<void> {
+    const { module } = plan;
+    for (const volume of plannedVolumes(plan)) await finishCopy(volume);
     try {
       await this.#agent.prim(module, false, false);
     } catch (error) {
@@ -354,11 +387,12 @@ export class LocalServer {
 
   async #follow(record: ProtectRecord): Promise<void> {
     await createMissing(record.folders);
+    for (const store of storesOf(record)) makeFolders(store, 0o700);
     if (record.aside?.isReplaced !== true) {
       const folder = record.aside?.folder ?? quarantineName(Date.now());
       await this.#write({ ...record, aside: { folder, filled: [], isReplaced: false } });
-      for (const dir of dirsOf(record)) await setAside(dir, folder, record.notReplicated);
-      const filled = dirsOf(record).filter((dir) => existsSync(filesIn(dir, folder)));
+      for (const dir of placesOf(record)) await setAside(dir, folder, record.notReplicated);
+      const filled = placesOf(record).filter((dir) => existsSync(filesIn(dir, folder)));
       await this.#write({ ...record, aside: { folder, filled, isReplaced: true } });
     }
     await this.#agent.second(record.plan.module, dirsOf(record).length > 0 ? 'fullsync' : 'plain');
@@ -371,6 +405,19 @@ export class LocalServer {
     await stopOn(this.#agent, plan.module);
   }
 
+  /** Notes which volumes the module has by now, before its configuration is gone. */
+  async #withVolumes(record: ProtectRecord): Promise<ProtectRecord> {
+    const { module: name, mode } = record.plan;
+    const stored = await this.#agent.storedConfig(name).catch(() => null);
+    const cluster = this.#agent.cluster().config;
+    const { config } = parseModuleConfig(stored?.inForce ?? '', { name, cluster });
+    if (config?.service.mode !== mode) return record;
+    const directories = withConfiguredVolumes(record.plan.directories, config);
+    const next = { ...record, plan: { ...record.plan, directories } };
+    if (!isDeepStrictEqual(directories, record.plan.directories)) await this.#write(next);
+    return next;
+  }
+
   async #release(record: ProtectRecord, keepsSync = false): Promise<readonly string[]> {
     const { plan, ending, before, everywhere } = record;
     const { node } = this.#agent;
@@ -380,10 +427,16 @@ export class LocalServer {
     for (const dir of [...dirsOf(record), ...(record.open?.extension.dirs ?? [])])
       await unmark(dir);
     const dirs = dirsOf(record).join(', ');
+    const copies = plan.directories.map(({ path, volume }) => volume?.store ?? path).join(', ');
     const isKeeper = ending?.keeper === node;
     const isAsBefore = !isKeeper && (dirs === '' || (await this.#returnFiles(record)));
     const name = record.jobs?.hostName?.name ?? hostname();
     const notes: string[] = [];
+    for (const volume of plannedVolumes(plan)) {
+      if (isKeeper) await giveBack(volume);
+      for (const path of await clearStore(volume.store))
+        notes.push(`${path} on ${node} still holds a copy of the volume ${volume.dir}.`);
+    }
     for (const { path, former } of record.files) {
       if (!isAsBefore && name !== hostname() && isNameFile(path, plan.module)) {
         notes.push(`${path} stays on ${node}, because the data needs the host name ${name}.`);
@@ -416,13 +469,13 @@ export class LocalServer {
     if (isKeeper) notes.push(...(await this.#resume(record, record.serving)));
     else if (isAsBefore) {
       const copy =
-        dirs !== '' && record.aside !== null && ending?.copy === 'quarantined'
-          ? ` Its copy is in .holdfast-quarantine in ${dirs}, which you may delete.`
+        copies !== '' && record.aside !== null && ending?.copy === 'quarantined'
+          ? ` Its copy is in .holdfast-quarantine in ${copies}, which you may delete.`
           : '';
       notes.push(`${node} is as it was before.${copy}`, ...(await this.#resume(record, before)));
     } else
       notes.push(
-        `The services stay stopped and disabled on ${node}, because its copy in ${dirs} may be outdated.`,
+        `The services stay stopped and disabled on ${node}, because its copy in ${copies} may be outdated.`,
       );
     // The first server's own jobs are the very ones that the keeper now runs.
     const hasOwn = isAsBefore && (node !== plan.servers[0] || ending?.keeper === null);
@@ -459,14 +512,14 @@ export class LocalServer {
         [0, 1000]
           .map((ms) => quarantineName(Date.now() + ms))
           .find((name) => name !== aside.folder) ?? '';
-      for (const dir of dirsOf(record).filter((one) => !record.unmoved?.includes(one))) {
+      for (const dir of placesOf(record).filter((one) => !record.unmoved?.includes(one))) {
         await (ending.copy === 'deleted'
           ? deleteCopy(dir, notReplicated)
           : setAside(dir, folder, notReplicated));
       }
       await this.#write({ ...record, aside: { ...aside, isReplaced: false } });
     }
-    for (const dir of dirsOf(record)) await bringBack(dir, aside.folder);
+    for (const dir of placesOf(record)) await bringBack(dir, aside.folder);
     return true;
   }
 

@@ -9,10 +9,12 @@ import { hasArbiter } from '../config/heart.ts';
 import type { ClusterConfig } from '../config/model.ts';
 import { nearest } from '../config/reach.ts';
 import { bytesText, parseAddress } from '../config/values.ts';
+import type { Volume } from '../config/volumes.ts';
 import type { RunningService } from '../contract/agent.ts';
 import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/protect.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
 import { checkModuleName } from '../module/name.ts';
+import type { VolumePlace } from '../native/volume.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 import { safeTarget } from '../system/safe-path.ts';
 import { arrivalNotes, arrivalObstacles } from './arrival.ts';
@@ -49,6 +51,13 @@ import { filesOf } from './preset-files.ts';
 import { compareFindings, remedyFor } from './preset-findings.ts';
 import type { Folder, ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
+import {
+  parseVolumeSize,
+  placeVolumes,
+  volumeObstacles,
+  volumeSteps,
+  withVolumes,
+} from './volume-plan.ts';
 
 export interface Planned {
   readonly plan: ProtectPlan;
@@ -78,6 +87,13 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
   if (order.arrival !== undefined) parseArrival(order.arrival);
   if (order.farm === true && order.dirs?.length)
     throw wrongValue('--dir', 'an option for a farm, which replicates nothing');
+  const { volumes = [], volumeSize } = order;
+  if (order.farm === true && volumes.length > 0)
+    throw wrongValue('--volume', 'an option for a farm, which replicates nothing');
+  if (volumeSize !== undefined && volumes.length === 0)
+    throw wrongValue('--volume-size', 'possible without --volume');
+  if (volumeSize !== undefined && parseVolumeSize(volumeSize) === null)
+    throw wrongValue(volumeSize, 'a size from 64M to 16000G, such as 20G');
   const units = wordsIn(order.units);
   const wrong = units.length === 0 ? '' : units.find((unit) => !/^\w[\w:.@\\-]*$/.test(unit));
   if (wrong !== undefined) throw wrongValue(wrong, 'the name of a systemd unit');
@@ -104,6 +120,7 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
     throw wrongValue('--check', 'possible together with --health');
   return {
     ...order,
+    ...(volumes.length > 0 && { dirs: unique([...volumes, ...(order.dirs ?? [])]) }),
     health,
     check,
     port: order.port ?? request?.port,
@@ -132,6 +149,8 @@ export async function existingPlan(
   const { timing, readyPort, readyPath } = installed;
   const script = readyPath === commandFile ? await local.script(module, commandFile) : null;
   const xml = (await agent.storedConfig(module)).inForce ?? '';
+  const isAsOrdered = (dir: string) => (one: Volume) =>
+    one.dir === meantBy(dir) && (parseVolumeSize(order.volumeSize ?? '') ?? 0) <= one.bytes;
   const isSame =
     withArrival(xml, order.arrival) === xml &&
     (order.check === undefined || commandScript(order.check) === script) &&
@@ -142,6 +161,7 @@ export async function existingPlan(
     (order.preset === undefined || order.preset === (record.plan.preset ?? 'none')) &&
     order.units.every((unit) => hasUnit(record, unit)) &&
     dirs.every((dir) => isWithin(dir, installed.dirs)) &&
+    (order.volumes ?? []).every((dir) => installed.volumes.some(isAsOrdered(dir))) &&
     isSameSet(order.vips, installed.vips) &&
     isSameSet(order.servers ?? servers, servers) &&
     (order.module ?? module) === module &&
@@ -262,6 +282,7 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
       ({ path, unless }) =>
         `Write ${path}${unless === undefined ? '' : ', unless that setting has been made'}.`,
     ),
+    ...volumeSteps(app.directories),
     ...app.everywhere.map((unit) => `Enable and restart ${unit} on both servers.`),
     ...(units === ''
       ? []
@@ -296,6 +317,11 @@ function notesOf({ app, served, vips, arrival, ready, checks, command }: Design)
     ...(app.hasUnknown && app.directories.length > 0
       ? [
           'If the application confirms data before it writes it to a file, a crash loses that data. A swap does not show this, so test a power cut.',
+        ]
+      : []),
+    ...(app.directories.some(({ volume }) => volume)
+      ? [
+          'On a volume, a crash loses what the application has not synced within about the last second.',
         ]
       : []),
     ...(hidden.length > 0 && served.length > 0
@@ -420,6 +446,7 @@ export async function surveyAll(
   app: Application,
   others: readonly string[],
   port: number | undefined,
+  volumes: readonly VolumePlace[] = [],
 ) {
   const { units, directories, needed, compared, ignored } = app;
   const question = {
@@ -427,6 +454,7 @@ export async function surveyAll(
     presets: app.presets.map(({ name }) => name),
     port,
     directories,
+    ...(volumes.length > 0 && { volumes }),
     needed,
     compared,
     ignored,
@@ -438,17 +466,30 @@ export async function surveyAll(
   return { here, step, surveys };
 }
 
+/** The sizes of an application's volumes follow from the survey. */
+async function surveyNew(team: Team, order: ProtectOrder, outline: Design) {
+  const { app: found, servers } = outline;
+  const wanted = unique((order.volumes ?? []).map(meantBy));
+  const volumes = placeVolumes(wanted, found.directories, team.agent.node);
+  const surveyed = await surveyAll(team, found, servers.slice(1), mainPortOf(outline), volumes);
+  const directories = withVolumes(found.directories, volumes, surveyed.here.places, order);
+  // `strict` would only slow a volume down.
+  const ack = volumes.length > 0 && volumes.length === directories.length ? 'fsync' : found.ack;
+  const app: Application = { ...found, directories, ack };
+  return { ...surveyed, app };
+}
+
 export async function planFor(team: Team, order: ProtectOrder): Promise<Planned> {
   const { agent } = team;
   const cluster = agent.cluster().config;
   const services = await agent.processes();
   const found = await inSubprocess<typeof discover>('discovery', { order, services }, surveyMs);
   const outline = designOf(found, order, cluster, agent.node);
-  const { app, servers, vips } = outline;
+  const { servers, vips } = outline;
   const port = mainPortOf(outline);
+  const { app, here, step, surveys } = await surveyNew(team, order, outline);
   const { mode, units, users, ports, directories } = app;
   const presets = app.presets.map(({ name }) => name);
-  const { here, step, surveys } = await surveyAll(team, app, servers.slice(1), port);
   const older = surveys.filter(({ findings }) => findings === undefined).map(({ node }) => node);
   const { directed, ...delivery } = await chooseDelivery(team, outline);
   const unable = surveys.filter(({ movesJobs }) => movesJobs !== true).map(({ node }) => node);
@@ -486,6 +527,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     reviews.push(await review(team, node, draft, xml));
   errors.push(
     ...expected.flatMap((one) => obstaclesOn(app, here, one)),
+    ...surveys.flatMap((one) => volumeObstacles(directories, one)),
     ...(app.doubts ?? []).map(
       (one) => new HoldfastError('HF-PROTECT-010', { ...one, node: agent.node }),
     ),
@@ -503,7 +545,11 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   const plan: ProtectPlan = {
     ...{ module, exists: false, mode, servers, vips, units, users, ports, xml },
     preset: presets.join(', ') || null,
-    directories: directories.map(({ path, source }) => ({ path, source })),
+    directories: directories.map(({ path, source, volume }) => ({
+      path,
+      source,
+      ...(volume && { volume }),
+    })),
     ack: directories.length === 0 ? null : app.ack,
     checks: checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),

@@ -28,6 +28,7 @@ import { rehearse } from './first-rehearsal.ts';
 import { type FloodTrial, joinTrial } from './flood-trial.ts';
 import { JobCourier } from './job-courier.ts';
 import { LocalServer } from './local-server.ts';
+import { Originals } from './originals.ts';
 import { hasUnit, planFor, type Planned, tidied } from './plan.ts';
 import type { ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
@@ -54,6 +55,7 @@ export class Protector {
   readonly #team: Team;
   readonly #deployer: Deployer;
   readonly #operations: OperationTable;
+  readonly #originals: Originals;
   readonly #turns = new Turns(Infinity);
 
   constructor(parts: ProtectorParts) {
@@ -62,6 +64,8 @@ export class Protector {
     this.#team = { agent, cluster, link, sync, local: local ?? new LocalServer(agent, paths) };
     this.#deployer = deployer ?? new Deployer({ agent, paths, journal });
     new JobCourier(this.#team).start();
+    this.#originals = new Originals(this.#team);
+    void this.#originals.attend();
     this.#deployer.alsoSettle(() => this.#unfinished());
     if (deployer === undefined) this.#deployer.settleSoon(0);
   }
@@ -135,6 +139,7 @@ export class Protector {
       await rehearse(this.#team, plan);
     }
     const protection = await this.#verdict(module).catch(() => null);
+    void this.#originals.attend();
     return { changed: !exists, module, plan, protection: protection ?? null };
   }
 

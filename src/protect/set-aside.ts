@@ -28,7 +28,7 @@ export const quarantineName = (wallMs: number): string =>
 export const filesIn = (dir: string, folder: string): string => join(dir, home, folder, 'files');
 
 /** Runs a program on the entries of a directory, whose names may contain any bytes. */
-function onEntries(
+export function onEntries(
   dir: string,
   kept: readonly string[],
   ...program: readonly string[]

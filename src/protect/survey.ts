@@ -20,6 +20,7 @@ import { checksumOf } from '../presets/module-files.ts';
 import { linesOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
 import { problemsIn } from './preset-findings.ts';
+import { SurveyedVolume, surveyVolume } from './volume-plan.ts';
 
 const texts = z.array(z.string()).readonly();
 export const SurveyOrder = z.object({
@@ -28,6 +29,7 @@ export const SurveyOrder = z.object({
   /** The port that the scripts of the presets receive. */
   port: z.int().optional(),
   directories: z.array(z.object({ path: z.string(), given: z.string(), source: z.string() })),
+  volumes: z.array(SurveyedVolume).readonly().optional(),
   needed: texts,
   compared: texts,
   ignored: texts,
@@ -68,10 +70,14 @@ function placeOf({ path, given }: SurveyOrder['directories'][number], bytes = 0)
   };
 }
 
-async function problemsOf({ directories }: SurveyOrder, replicated: readonly string[]) {
+async function problemsOf(
+  { directories, volumes = [] }: SurveyOrder,
+  replicated: readonly string[],
+) {
+  const served = directories.filter(({ path }) => volumes.every(({ dir }) => dir !== path));
   const findings = await Promise.all([
     ...(directories.length === 0 ? [] : [checkFuse('critical', false)]),
-    ...directories.map(({ path }) => checkFileSystem(path, 'critical', replicated)),
+    ...served.map(({ path }) => checkFileSystem(path, 'critical', replicated)),
   ]);
   const problems = findings
     .filter(({ level }) => level === 'critical')
@@ -129,6 +135,9 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
     (path) => traitsOfPath(path, path, [...order.ignored, ...dirs], key) ?? [],
   );
   const findings = await askPresets(order);
+  const volumes = await Promise.all(
+    (order.volumes ?? []).map((one) => surveyVolume(one, order.owners === null)),
+  );
   return {
     // A server before 0.3.0 omits them.
     ...({ findings } as { findings?: Finding[] }),
@@ -150,6 +159,7 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
     },
     places: directories.map((one) => placeOf(one, bytesIn(one.path))),
     ...(contents.length > 0 && { contents }),
+    ...(volumes.length > 0 && { volumes }),
     problems: [...(await problemsOf(order, order.replicated)), ...findings.flatMap(problemsIn)],
   };
 }

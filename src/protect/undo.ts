@@ -23,6 +23,9 @@ export async function undo(team: Team, record: ProtectRecord, force: boolean): P
   // systemd would start the application, and knows nothing of the restore.
   if (!force && before.some(({ isHalfRestored }) => isHalfRestored))
     throw new HoldfastError('HF-BACKUP-401', { module });
+  const short = force ? undefined : before.find(({ shortage }) => shortage !== undefined);
+  if (short?.shortage)
+    throw new HoldfastError('HF-VOLUME-004', { ...short.shortage, node: short.node });
   // A refusal must come while the application still runs.
   endingOf(record, before);
   const isMember = (state: ServerState): boolean => state.record?.id === record.id;

@@ -13,6 +13,7 @@ import { deliverJobs } from '../protect/job-courier.ts';
 import { filesOf } from '../protect/preset-files.ts';
 import { Assignment, type ProtectRecord } from '../protect/record.ts';
 import { ask } from '../protect/servers.ts';
+import { withConfiguredVolumes } from '../protect/volume-files.ts';
 import { ifMissing } from '../system/durable.ts';
 import { recordOf, statusOf, type SyncParts } from './parts.ts';
 import type { Member } from './steps.ts';
@@ -61,7 +62,7 @@ async function repeatProtect(parts: SyncParts, record: ProtectRecord, node: stri
   const directories = replicatedDirsOf(config).map(
     (path) => record.plan.directories.find((one) => one.path === path) ?? { path, source: '--dir' },
   );
-  const plan = { ...record.plan, servers, directories };
+  const plan = { ...record.plan, servers, directories: withConfiguredVolumes(directories, config) };
   await ask(parts, node, {
     step: 'join',
     module,

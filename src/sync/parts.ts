@@ -6,7 +6,7 @@ import type { HostNode } from '../agent/node.ts';
 import type { Drills } from '../agent/planned/drills.ts';
 import type { ServerNames } from '../agent/sync/mentions.ts';
 import type { Deployer } from '../cluster/modules/deployer.ts';
-import { replicatedDirsOf, virtualAddrsOf } from '../config/conflicts.ts';
+import { replicatedPathsOf, virtualAddrsOf } from '../config/conflicts.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { SyncChange } from '../contract/answers/audit.ts';
@@ -38,7 +38,7 @@ export const isPrimary = (status: ModuleStatus | null): boolean =>
 /** Returns the replicated directories, and the files that `protect` has written for this server. */
 export async function leftOut({ agent, local }: SyncParts): Promise<string[]> {
   const written = (await local.records()).flatMap(({ files }) => files.map(({ path }) => path));
-  return [...written, ...agent.configs().flatMap(replicatedDirsOf)];
+  return [...written, ...agent.configs().flatMap(replicatedPathsOf)];
 }
 
 export function ownNames({ agent }: SyncParts): ServerNames {

@@ -86,10 +86,13 @@ function mirrorFacts({ pair, replica }: ModuleStatus): readonly Fact[] {
     ]);
   }
   if (replica !== null) {
-    facts.push([
-      replica.directories.length === 1 ? 'Directory' : 'Directories',
-      list(replica.directories),
-    ]);
+    const { volumes = [] } = replica;
+    const dirs = replica.directories.filter((dir) => volumes.every(({ store }) => store !== dir));
+    if (dirs.length > 0) facts.push([dirs.length === 1 ? 'Directory' : 'Directories', list(dirs)]);
+    const texts = volumes.map(({ dir, freeBytes }) =>
+      freeBytes === null ? dir : `${dir} (${bytes(freeBytes)} free)`,
+    );
+    if (texts.length > 0) facts.push([texts.length === 1 ? 'Volume' : 'Volumes', list(texts)]);
     if (replica.backlog !== undefined) {
       const { bytes: size, takeoverMs } = replica.backlog;
       const time =

@@ -2,6 +2,7 @@
  * Runs the checks of one module: `<check>`, `<errd>` and the rules of `<failover>`. The state of the module
  * determines which of them run, and core/checks what follows from their results.
  */
+import { replicatedPathsOf } from '../../config/conflicts.ts';
 import { alertId } from '../../messages/alert-ids.ts';
 import {
   type Checker,
@@ -261,7 +262,7 @@ export class ModuleChecks {
       care: (resource) => careOf(this.#config, resource, mayAct(this.#state, resource)),
       isRunning: () => this.#state.module.role === 'prim',
       sharedAddrs: sharedAddrs(this.#config),
-      replicatedDirs: this.#config.rfs?.directories.map(({ dir }) => dir) ?? [],
+      replicatedDirs: replicatedPathsOf(this.#config),
       mountPoints: this.#mountPoints,
       module: this.#module,
       state: () => this.#state.module.shown,

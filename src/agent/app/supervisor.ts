@@ -8,7 +8,13 @@ import type { CheckedModule, ChecksEffect } from '../../core/checks/machine.ts';
 import { HoldfastError } from '../../errors.ts';
 import { type CheckActs, type CheckPorts, ModuleChecks } from './checks.ts';
 import { type Gate, type HealthNews, patientGate, ReadyWatch, watchReady } from './health-gate.ts';
-import { ModuleScripts, type ScriptNews, type ScriptPorts, type ScriptRun } from './scripts.ts';
+import {
+  ModuleScripts,
+  type ScriptNews,
+  type ScriptPorts,
+  type ScriptRun,
+  type StartObstacle,
+} from './scripts.ts';
 import type { ShutdownDelay } from './shutdown-delay.ts';
 import type { Why } from '../../messages/reason.ts';
 
@@ -30,6 +36,8 @@ export type AppEffect =
   | { readonly kind: 'watch'; readonly on: boolean }
   | { readonly kind: 'repair' | 'reboot'; readonly by: Why };
 
+type MountVolumes = (cancelled: AbortSignal) => Promise<StartObstacle | null>;
+
 export class Supervisor {
   readonly #config: () => ModuleConfig;
   readonly #scripts: ModuleScripts;
@@ -39,6 +47,7 @@ export class Supervisor {
   readonly #observation: CheckPorts['observation'];
   readonly #beforeStop: (signal: AbortSignal) => Promise<void>;
   readonly #startGate: CheckPorts['startGate'];
+  readonly #mountVolumes: MountVolumes | undefined;
   readonly #shutdownDelay: ShutdownDelay | undefined;
   #leaving = new AbortController();
 
@@ -48,7 +57,9 @@ export class Supervisor {
     { checks, untried, watch }: MonitorPorts,
     tell: (event: AppEvent) => void,
     handicaps?: CheckActs['handicaps'],
+    mountVolumes?: MountVolumes,
   ) {
+    this.#mountVolumes = mountVolumes;
     this.#config = config;
     this.#members = checks.members;
     this.#observation = checks.observation;
@@ -115,7 +126,9 @@ export class Supervisor {
     this.#leaving = new AbortController();
     const leaving = this.#leaving.signal;
     this.#scripts.run(run, async (cancelled) => {
-      const obstacle = await this.#startGate?.pass(this.#config(), { cancelled, leaving });
+      const obstacle =
+        (await this.#mountVolumes?.(cancelled)) ??
+        (await this.#startGate?.pass(this.#config(), { cancelled, leaving }));
       return obstacle ?? observe();
     });
   }

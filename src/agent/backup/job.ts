@@ -5,14 +5,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode, removeStaleLocks } from '../../backup/restic.ts';
 import { restoreNotePaths } from '../../backup/restore-note.ts';
 import * as snapshots from '../../backup/snapshots.ts';
-import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { bytesText } from '../../config/values.ts';
+import { volumesOf } from '../../config/volumes.ts';
 import { type Backup, type BackupFailure, shortId } from '../../contract/backup.ts';
 import { lackOfData } from '../../core/protection/risks.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { controlSocket } from '../mirror/engine/process.ts';
 import type { BackupPorts } from './ports.ts';
 import { rememberedMax, withRejected } from './record.ts';
+import { noteDirsOf } from './restore-gate.ts';
 import type { BackupState, ReportProgress } from './state.ts';
 
 /** A repository that hangs must not prevent all later backups. */
@@ -68,7 +69,7 @@ export class BackupJob {
   }
 
   async #isRestoring(): Promise<boolean> {
-    const dirs = replicatedDirsOf(this.#ports.table.hosted(this.#state.module).config);
+    const dirs = noteDirsOf(this.#ports.table.hosted(this.#state.module).config);
     const notes = await Promise.allSettled(restoreNotePaths(dirs).map((path) => lstat(path)));
     const isUnfinished = notes.some(({ status }) => status === 'fulfilled');
     return isUnfinished || this.#state.work.some(({ kind }) => kind === 'restore');
@@ -110,7 +111,8 @@ export class BackupJob {
       doneBytes = progress.doneBytes;
       report(progress);
     };
-    const view = { module, control: controlSocket(this.#ports.paths, module) };
+    const volumes = volumesOf(this.#ports.table.hosted(module).config);
+    const view = { module, control: controlSocket(this.#ports.paths, module), volumes };
     const options = { signal, ...(order.kind === 'regular' && { view, isBackground: true }) };
     try {
       for (let tries = 1; ; tries++) {

@@ -7,6 +7,7 @@ import type { carryOutStep, FileStep } from '../../backup/restore-files.ts';
 import { readNote, type RestoreNote, restoreNotePaths } from '../../backup/restore-note.ts';
 import type { ResticRestore } from '../../backup/restore-repository.ts';
 import { restore, type RestoreRepository } from '../../backup/restore.ts';
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import {
   isUnderWay,
@@ -38,7 +39,9 @@ function inOwnProcess(step: FileStep, signal: AbortSignal): Promise<void> {
   return inSubprocess<typeof carryOutStep>('restoreStep', step, limitMs, signal);
 }
 
-const dirsOf = ({ rfs }: ModuleConfig): string[] => rfs?.directories.map(({ dir }) => dir) ?? [];
+/** The note of a volume lies in its store, where every server sees it without a mount. */
+export const noteDirsOf = ({ rfs }: ModuleConfig): string[] =>
+  rfs?.directories.map(({ dir }) => dir) ?? [];
 
 const refusalOf = ({ message, hint }: HoldfastError): StartObstacle => ({
   why: `${message}. ${hint}`,
@@ -97,7 +100,7 @@ export class RestoreGate implements StartGate {
   }
 
   async pass(config: ModuleConfig, signals: StartSignals): Promise<StartObstacle | null> {
-    const dirs = dirsOf(config);
+    const dirs = noteDirsOf(config);
     const { name: module } = config;
     const signal = AbortSignal.any([signals.cancelled, signals.leaving]);
     try {
@@ -131,7 +134,8 @@ export class RestoreGate implements StartGate {
     signal: AbortSignal,
   ): Promise<StartObstacle | null> {
     const { name: module } = config;
-    const dirs = dirsOf(config);
+    const dirs = replicatedDirsOf(config);
+    const noteDirs = noteDirsOf(config);
     const report = (news: RestoreNews): void => this.report(module, news);
     this.#open(module, order, unfinished?.saved ?? null);
     report({ phase: 'checking' });
@@ -140,7 +144,7 @@ export class RestoreGate implements StartGate {
       const task = { dirs, skip, signal, onProgress: report };
       const repository = await (await this.#ports).repository(module, task);
       const files = (step: FileStep): Promise<void> => this.#files(step, signal);
-      await restore({ module, dirs, skip, repository, files, report }, order, unfinished);
+      await restore({ module, dirs, noteDirs, skip, repository, files, report }, order, unfinished);
       report({ phase: 'starting' });
       return null;
     } catch (cause) {
@@ -150,7 +154,7 @@ export class RestoreGate implements StartGate {
         report({ phase: 'failed', isPartial: unfinished !== null || !isEarly, error });
         return { why: 'the restore was interrupted', isRefusal: false };
       }
-      const note = await unlessAborted(readNote(dirs), signal).catch(() => 'invalid');
+      const note = await unlessAborted(readNote(noteDirs), signal).catch(() => 'invalid');
       // Once files were written, even a note that somebody has removed does not make them whole.
       const hasWritten = ['writing', 'syncing'].includes(this.status(module)?.phase ?? '');
       const isPartial = note !== null || hasWritten;

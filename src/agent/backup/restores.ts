@@ -2,6 +2,7 @@
  * Takes the order to restore a mirror, in whatever state that is. Only one server holds the order at
  * a time. It brings its mirror to the gate (restore-gate.ts), or passes the order on to the primary.
  */
+import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { skippedBy } from '../../backup/restore-files.ts';
@@ -110,7 +111,7 @@ export class Restores {
     return {
       node,
       isServing,
-      directories: rfs.directories.map(({ dir }) => dir),
+      directories: replicatedDirsOf({ rfs }),
       starts: all.filter(starts).map((one) => one.node),
       followers: withFollowers(module, this.#ports.agent.status().modules).slice(1),
     };

@@ -5,7 +5,7 @@ import { credentialsSecretOf, type Repository, repositoryOf } from '../../backup
 import { hasCode, hasRestic, idOf, questionMs, runRestic } from '../../backup/restic.ts';
 import { listBackups } from '../../backup/snapshots.ts';
 import { isLocalRepository } from '../../config/backup-values.ts';
-import { replicatedDirsOf } from '../../config/conflicts.ts';
+import { replicatedDirsOf, replicatedPathsOf } from '../../config/conflicts.ts';
 import type { BackupConfig, ModuleConfig } from '../../config/model.ts';
 import type { BackupOrder } from '../../contract/backup.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -145,7 +145,7 @@ export class Setup {
   /** Equal ids would prove nothing here, because a copy of a repository has the same id. */
   async #checkShared({ module, node, location }: Repository, others: readonly string[]) {
     const all = [...this.#ports.table.allHosted()];
-    const replicated = all.flatMap(([, { config }]) => replicatedDirsOf(config));
+    const replicated = all.flatMap(([, { config }]) => replicatedPathsOf(config));
     const marker = (await atPlace({ mark: location, replicated })) ?? '';
     try {
       for (const other of others) {

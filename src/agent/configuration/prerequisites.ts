@@ -2,6 +2,7 @@
  * Finds out what a module needs on this server before its first start, so that people are told in advance rather than
  * by a script that fails. What is special about an application is known to its module, in bin/prerequisites.
  */
+import { replicatedPathsOf } from '../../config/conflicts.ts';
 import { join } from 'node:path';
 import { arrivalOf } from '../../config/arrival.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
@@ -53,7 +54,7 @@ export async function findPrerequisites(
     return { prerequisites, shared: [], hasFiles: false };
   }
   if (config === null) return { prerequisites: [], shared: [], hasFiles: false };
-  const dirs = config.rfs?.directories.map(({ dir }) => dir) ?? [];
+  const dirs = replicatedPathsOf(config);
   const places = await lookAt(dirs, doIt);
   const [addresses, own] = await Promise.all([
     takenAddresses(ports, module, config),

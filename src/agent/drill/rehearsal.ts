@@ -4,6 +4,7 @@
  * Without replicated directories, there is no engine, and the first change of phase ends it.
  */
 import type { ModuleConfig } from '../../config/model.ts';
+import { volumesOf } from '../../config/volumes.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { type ErrorCode, HoldfastError, messageOf } from '../../errors.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
@@ -112,7 +113,8 @@ export class Rehearsals {
     const { name: module, rfs } = config;
     const gaveWay = unfinished(reason('HF-DRILL-018'));
     if (signal.aborted) return gaveWay;
-    const view = { module, control: controlSocket(order.paths, module), withLocalFiles: true };
+    const control = controlSocket(order.paths, module);
+    const view = { module, control, volumes: volumesOf(config), withLocalFiles: true };
     const sandbox = sandboxFor(config, order, rfs === null ? {} : { view });
     signal.addEventListener('abort', () => sandbox.end());
     this.#running.add(module);

@@ -35,6 +35,8 @@ export interface FilesOrder extends Scope, Application {
   readonly root: string;
   /** The folder of the agent's state, which contains the journal of a secondary. */
   readonly state: string;
+  /** The directories that hold the images of its volumes. */
+  readonly stores?: readonly string[];
   /** The folders of Holdfast and the directories of other mirrors, where data does not count as escaped. */
   readonly foreign: readonly string[];
   readonly compared: readonly string[];
@@ -89,7 +91,9 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const attached = await inspectAttachments({ ...app, dirs, configuration, pids });
   const usage = observed && usageOf({ ...observed, expected: attached.inputs }, writes);
   const equal = usage && keptEqualBy(order, usage.learned);
-  const shortages = [...dirs, order.state].flatMap((dir) => shortagesAt(dir, mounts, order));
+  const shortages = [...dirs, ...(order.stores ?? []), order.state].flatMap((dir) =>
+    shortagesAt(dir, mounts, order),
+  );
   const findings = [
     ...units.lacks.map((lack) => ({ reason: lack, blocksSwap: role === 'standby' })),
     ...attached.findings,

@@ -10,6 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isMovedByScript } from '../network/arrival.ts';
 import { arrivalOf } from '../../config/arrival.ts';
 import { replicatedDirsOf } from '../../config/conflicts.ts';
+import { volumesOf } from '../../config/volumes.ts';
 import type { Inspection, Stock } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { reason } from '../../messages/reason.ts';
@@ -175,12 +176,12 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
   if (said.data !== undefined || role !== 'serving') memory.data = said.data ?? [];
-  const unsynced = (hosted.config.rfs?.ack === 'strict' ? [] : (said.unsynced ?? [])).map(
-    (text) => ({
-      reason: reason('HF-RISK-069', { text: text.replace(/\.$/, '') }),
-      blocksSwap: false,
-    }),
-  );
+  // What an application has not synced waits in the cache of a volume, whatever `ack` says.
+  const isStrict = hosted.config.rfs?.ack === 'strict' && volumesOf(hosted.config).length === 0;
+  const unsynced = (isStrict ? [] : (said.unsynced ?? [])).map((text) => ({
+    reason: reason('HF-RISK-069', { text: text.replace(/\.$/, '') }),
+    blocksSwap: false,
+  }));
   return {
     findings: [...findings, ...unsynced, ...strayData(ports, hosted, memory.data)],
     ...(said.hasFailed !== true && { stocks: said.stocks ?? [] }),
@@ -225,6 +226,7 @@ async function lookAtFiles(look: Look): Promise<Part> {
     observed: prepared?.order,
     ...{ module, role, key, root, log, state },
     dirs: dirsOf(hosted),
+    stores: volumesOf(config).map(({ store }) => store),
     skip: config.rfs?.directories[0]?.skip ?? [],
     foreign: [state, logs, ...others],
     ignored: config.inspect?.ignored ?? [],

@@ -9,6 +9,8 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { engineStatus } from '../../native/engine-status.ts';
 import type { ClusterConfig, ModuleConfig, SkipPattern } from '../../config/model.ts';
+import { directoriesMax } from '../../config/rfs.ts';
+import { volumesOf } from '../../config/volumes.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { readMounts } from '../../system/mounts.ts';
@@ -229,7 +231,11 @@ export class MirrorPorts {
   ): Promise<void> {
     const boot = readText('/proc/sys/kernel/random/boot_id').trim();
     const state = engineFolder(this.paths, config.name);
-    for (const [index, { dir }] of (config.rfs?.directories ?? []).entries()) {
+    const guarded = [
+      ...(config.rfs?.directories ?? []).entries(),
+      ...volumesOf(config).map((volume, at) => [guardIndexOf(at), volume] as const),
+    ];
+    for (const [index, { dir }] of guarded) {
       const top = () => topMount(dir);
       if (which !== 'guards' && top()?.type === 'fuse.holdfast' && (await this.#unmount(dir))) {
         this.record('alert', `${dir} was still mounted, and has been detached`, { dir });
@@ -255,6 +261,9 @@ export class MirrorPorts {
 export function engineFolder(paths: Paths, module: string): string {
   return join(moduleDirs(paths, module).state, 'replica');
 }
+
+/** Returns the number of the read-only guard beneath a volume. The lower ones are the engine's. */
+export const guardIndexOf = (volume: number): number => directoriesMax + volume;
 
 /** Returns an empty text if the file cannot be read. */
 function readText(path: string): string {
@@ -312,6 +321,7 @@ export function openValues(
   const port = ports.port(config);
   const [first] = rfs.directories;
   const contexts = rfs.directories.map(({ context = '' }) => ['context', context] as const);
+  const stores = rfs.directories.reduce((mask, { volume }, at) => mask | (volume ? 1 << at : 0), 0);
   return [
     ['role', role],
     ['set', ports.set(config.name)],
@@ -322,6 +332,7 @@ export function openValues(
     // An older engine refuses these keys, so they are sent only if they are needed.
     ...(contexts.some(([, context]) => context !== '') ? contexts : []),
     ...(rfs.exported === true ? [['export', '1'] as const] : []),
+    ...(stores === 0 ? [] : [['reserved', String(stores)] as const]),
     ...(rfs.journalDir === undefined ? [] : [['journaldir', rfs.journalDir] as const]),
     ['peer', hostPort(peer, port)],
     ['listen', hostPort(listen, port)],
@@ -360,6 +371,6 @@ export function fixedOf({ rfs }: ModuleConfig): unknown {
   return {
     ...rfs,
     distant: rfs?.distant.map(({ name, lan }) => ({ name, lan })),
-    directories: rfs?.directories.map((directory) => ({ ...directory, line: 0 })),
+    directories: rfs?.directories.map((one) => ({ ...one, volume: one.volume?.dir, line: 0 })),
   };
 }

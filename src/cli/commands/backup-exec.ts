@@ -31,7 +31,7 @@ export function backupExecCommand(backup: Command, run: Run): void {
     const status = await client.module(module);
     const isDistant = (status.replica?.behind ?? null) !== null;
     if (status.replica?.role === 'second' && !(ifStandby && isDistant)) {
-      run.exitCode = await runOnView(run.io, module, command.args.slice(1), isDistant);
+      run.exitCode = await runOnView(run.io, status, command.args.slice(1), isDistant);
       return;
     }
     const node = await otherStandby(client, status);
@@ -63,11 +63,12 @@ async function otherStandby(client: AgentClient, own: ModuleStatus): Promise<str
 /** Returns the exit code of the command. Throws unless it has had a whole view. */
 async function runOnView(
   io: Io,
-  module: string,
+  { name: module, replica }: ModuleStatus,
   command: readonly string[],
   isDistant: boolean,
 ): Promise<number> {
-  const source = { module, control: controlSocket(io.paths, module) };
+  const control = controlSocket(io.paths, module);
+  const source = { module, control, volumes: replica?.volumes ?? [] };
   const view = startInView(source, command, { stdio: ['inherit', 'inherit', 'inherit'] });
   forwardSignals(view.child);
   const { wallMs, isConnected, dirs } = await view.began;

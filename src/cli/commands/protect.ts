@@ -36,6 +36,8 @@ interface ProtectOptions
   readonly arrival?: string;
   readonly vip?: readonly string[];
   readonly dir?: readonly string[];
+  readonly volume?: readonly string[];
+  readonly volumeSize?: string;
   readonly dryRun?: boolean;
 }
 
@@ -77,6 +79,15 @@ export function protectCommands(program: Command, run: Run): void {
     )
     .option(...arrivalOption)
     .option('--dir <directory>', 'replicate this directory too; can be repeated', collectPath)
+    .option(
+      '--volume <directory>',
+      'replicate this directory as a volume, which is faster with small files; can be repeated',
+      collectPath,
+    )
+    .option(
+      '--volume-size <size>',
+      'the size of each volume, such as 20G (default: twice its files)',
+    )
     .option(
       '--ignore <path>',
       'leave out a directory or a configuration file that was found; can be repeated',
@@ -120,8 +131,15 @@ const post = <T>(client: AgentClient, path: string, json: unknown): Promise<T> =
   client.ask<T>({ method: 'POST', path, json, timeoutMs });
 
 async function protect(io: Io, options: ProtectOptions, units: readonly string[]): Promise<void> {
-  const { vip: vips = [], dir: dirs, dryRun = false, json = false, ...rest } = options;
-  const order: ProtectOrder = { ...rest, units, vips, dirs };
+  const {
+    vip: vips = [],
+    dir: dirs,
+    volume: volumes,
+    dryRun = false,
+    json = false,
+    ...rest
+  } = options;
+  const order: ProtectOrder = { ...rest, units, vips, dirs, ...(volumes && { volumes }) };
   const client = io.connect();
   const plan = await post<ProtectPlan>(client, '/protect/plan', order);
   const { module, exists, obstacles } = plan;
@@ -182,7 +200,9 @@ function planText(plan: ProtectPlan): string {
     ports: plan.ports.map(
       ({ port, protocol, addrs }) => `${port}/${protocol} on ${addrs.join(', ')}`,
     ),
-    directories: plan.directories.map(({ path, source }) => `${path} (${source})`),
+    directories: plan.directories.map(
+      ({ path, source, volume }) => `${path} (${volume ? 'a volume' : source})`,
+    ),
     ack: plan.ack === null ? [] : [acks[plan.ack]],
     checks: plan.checks ?? [],
     client: plan.client === undefined ? [] : [plan.client],

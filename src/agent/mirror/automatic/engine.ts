@@ -116,7 +116,7 @@ export class AutomaticEngine {
     this.#units = new MirrorUnits(config, ports);
     this.#peer = peer;
     this.#hooks = hooks;
-    this.guard = new DirectoryGuard(config, ports);
+    this.guard = new DirectoryGuard(config, ports, () => this.mirror.volumes.guard());
     this.mirror = new MirrorEngine(config, record, ports, {
       isAutomatic: true,
       changed: () => this.#look(),

@@ -13,10 +13,12 @@ const limitMs = 10_000;
 export class DirectoryGuard {
   readonly #config: () => ModuleConfig;
   readonly #ports: MirrorPorts;
+  readonly #guardVolumes: () => Promise<void>;
   #done: Promise<void> = Promise.resolve();
   #aim = '';
 
-  constructor(config: () => ModuleConfig, ports: MirrorPorts) {
+  constructor(config: () => ModuleConfig, ports: MirrorPorts, guardVolumes = async () => {}) {
+    this.#guardVolumes = guardVolumes;
     this.#config = config;
     this.#ports = ports;
   }
@@ -45,6 +47,7 @@ export class DirectoryGuard {
   async #raise({ name, rfs }: ModuleConfig): Promise<void> {
     const dirs = rfs?.directories.map(({ dir }) => dir) ?? [];
     const reason = await this.#ports.engine.guard(engineFolder(this.#ports.paths, name), dirs);
+    await this.#guardVolumes();
     if (reason === null) return;
     this.#ports.record('alert', `its directories cannot be made read-only: ${reason}`, { reason });
   }

@@ -142,8 +142,13 @@ export class AutomaticMirror implements Hosted {
       if (event.kind === 'health') this.#startLimit.setAlive(event.alive === true);
       this.#loop.take(event.kind === 'order' ? { ...event, auto: event.by } : event);
     };
-    this.supervisor = new Supervisor(current, mirror, ports, tell, (resources) =>
-      this.#links.setHandicaps(resources),
+    this.supervisor = new Supervisor(
+      current,
+      mirror,
+      ports,
+      tell,
+      (resources) => this.#links.setHandicaps(resources),
+      (cancelled) => this.#engine.mirror.volumes.mount(cancelled),
     );
     this.#followers = new Followers(current, mirror);
     this.#gate = new PeerGate({
@@ -278,6 +283,8 @@ export class AutomaticMirror implements Hosted {
     if (this.#hasData && engine.role !== 'none') {
       this.#engine.adopt(engine.role, engine.pending !== null);
     }
+    if (engine.role === 'prim')
+      this.#engine.mirror.volumes.adopt(phase === 'primGate' || phase === 'prim');
     const state: MirrorState = { ...former, config: this.#coreConfig() };
     this.#loop.take({ kind: 'adopt', state, lapsed: !this.#ports.leaseHeld() });
     if (hasGoneSilent(former, this.#config.ready)) this.supervisor.assumeSilent();

@@ -6,6 +6,7 @@
  * ended.
  */
 import { alertId } from '../../../messages/alert-ids.ts';
+import { replicatedPathsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { HoldfastError } from '../../../errors.ts';
 import type { Holder } from '../../../native/replica.ts';
@@ -43,7 +44,7 @@ export class MirrorHolders {
    * working directory there may stay.
    */
   async refuse(): Promise<void> {
-    refuseHolders(this.#config().name, await this.#find());
+    refuseHolders(this.#config().name, await this.#find(replicatedPathsOf(this.#config())));
   }
 
   /** Called when the engine has the directories. An alert names the processes that bypass it. */
@@ -74,8 +75,9 @@ export class MirrorHolders {
     this.#timer = setTimeout(() => void this.#look(watch), everyMs).unref();
   }
 
-  async #find(): Promise<readonly Holder[]> {
-    const dirs = this.#config().rfs?.directories.map(({ dir }) => dir) ?? [];
+  async #find(
+    dirs = this.#config().rfs?.directories.map(({ dir }) => dir) ?? [],
+  ): Promise<readonly Holder[]> {
     return dirs.length === 0 ? [] : this.#ports.engine.holders(dirs);
   }
 

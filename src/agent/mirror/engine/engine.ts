@@ -26,6 +26,7 @@ import type { MirrorRecord, MirrorRole } from '../state.ts';
 import { readSuperblock, type Superblock } from './superblock.ts';
 import { type EngineAnswer, type EngineValues, Replica } from './process.ts';
 import { Verification } from './verification.ts';
+import { MirrorVolumes } from './volumes.ts';
 import { reason, type Why } from '../../../messages/reason.ts';
 import { reasonOfError } from '../../../messages/explain.ts';
 import { readDirectoryFault } from '../../../messages/legacy.ts';
@@ -64,6 +65,7 @@ export class MirrorEngine {
   /** How far this copy is behind, if it is a distant copy. */
   readonly lag: MirrorLag;
   readonly space: DiskSpace;
+  readonly volumes: MirrorVolumes;
   readonly #ports: MirrorPorts;
   readonly #distant: DistantCopies;
   readonly #holders: MirrorHolders;
@@ -106,6 +108,18 @@ export class MirrorEngine {
       changed: () => {
         this.#lookAtSpace();
         hooks.changed();
+      },
+    });
+    this.volumes = new MirrorVolumes(config, ports, {
+      progress: () => ({
+        last: this.reported.last,
+        isAnswered: this.ready,
+        isInSync: this.reported.peerCopy === 'in_sync',
+      }),
+      lost: (why) => {
+        this.#alert('engine', true, why);
+        ports.record('alert', why, {});
+        hooks.gone();
       },
     });
   }
@@ -228,6 +242,7 @@ export class MirrorEngine {
     await this.#replica.start();
     await this.#replica.whenSettled();
     if (this.reported.role === role) return;
+    await this.volumes.release(async () => {});
     await this.#replica.request('open', this.#openValues(role, epoch, way));
     this.#holders.watch();
   }
@@ -245,6 +260,7 @@ export class MirrorEngine {
     for (const what of ['engine', 'local', 'differs'] as const) this.#alert(what, false, '');
     this.#setApart(null);
     this.#distant.forget();
+    if (this.#replica === null) await this.volumes.prepare();
     await checkPaths(rfsOf(this.#config()));
     if (role === 'prim') return;
     // If a VLAN or bond appears late, a failed start would count as a fault of the module.
@@ -273,6 +289,7 @@ export class MirrorEngine {
     const config = this.#config();
     const rfs = rfsOf(config);
     try {
+      await this.volumes.prepare();
       await checkPaths(rfs);
     } catch (error) {
       return messageOf(error);
@@ -313,7 +330,9 @@ export class MirrorEngine {
       // The primary is lost, so signing off would only cause a wait.
       if (former === 'second') await replica.step('cut', [['ms', String(cutMs)]]);
       // The directories stay protected in between, so that the next role need not scan them.
-      if (former !== 'none') await replica.step('close', [['follows', '1']]);
+      await this.volumes.release(async () => {
+        if (former !== 'none') await replica.step('close', [['follows', '1']]);
+      });
       await replica.step('open', values);
     }
     this.#holders.watchSoon();
@@ -346,7 +365,8 @@ export class MirrorEngine {
   /** Ends the engine and leaves plain directories, or read-only ones. Resolves with what went wrong, or null. */
   async close(limitMs: number | null = null, guard = false): Promise<string | null> {
     this.#holders.end();
-    const reason = (await this.#replica?.end(limitMs, guard)) ?? null;
+    const end = async () => this.#replica?.end(limitMs, guard);
+    const reason = (await this.volumes.release(end)) ?? null;
     this.#replica = null;
     this.#lookAtSpace();
     this.#verification?.fail('the module was stopped');
@@ -423,6 +443,7 @@ export class MirrorEngine {
   status(): ReplicaStatus {
     const config = this.#config();
     const backlog = backlogOf(this.values);
+    const volumes = this.volumes.status();
     return {
       role: this.#role,
       peer: this.peer,
@@ -432,6 +453,7 @@ export class MirrorEngine {
       epoch: this.#record.epoch,
       port: this.#ports.port(config),
       directories: rfsOf(config).directories.map(({ dir }) => dir),
+      ...(volumes.length > 0 && { volumes }),
       distant: this.#role === 'prim' ? this.#distant.status(this.values) : [],
       behind: this.#role === 'prim' ? null : this.lag.status,
       ...(backlog && { backlog }),
@@ -472,6 +494,7 @@ export class MirrorEngine {
 
   abandon(): void {
     this.space.end();
+    this.volumes.end();
     this.#holders.end();
     this.#replica?.abandon();
     this.#verification?.fail('the agent ended');
@@ -554,6 +577,7 @@ export class MirrorEngine {
       case 'insync':
         // A failed copy is equal to the primary's again.
         if (this.#role === 'second') this.#alert('local', false, '');
+        else this.volumes.follow(true);
         this.#ports.record('peer', `replication: ${eventText(name, values)}`, values);
         return;
       case 'role':
@@ -588,6 +612,7 @@ export class MirrorEngine {
     if (epoch > this.#record.epoch) this.#record.raise(epoch).catch(() => undefined);
     if (this.#role === 'second') this.lag.look();
     this.#lookAtSpace();
+    this.volumes.follow();
     const durable = waiters > 0 ? this.reported.durable : undefined;
     const nowMs = this.#ports.nowMs();
     const sinceMs =

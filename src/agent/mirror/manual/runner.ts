@@ -88,7 +88,14 @@ export class ManualMirror implements Hosted {
     this.#epochs = record;
     const tell = (event: AppEvent): void =>
       this.#take(eventOf(believed(event, !this.#engine.connected)));
-    this.supervisor = new Supervisor(() => this.#monitored(), ports, monitors, tell);
+    this.supervisor = new Supervisor(
+      () => this.#monitored(),
+      ports,
+      monitors,
+      tell,
+      undefined,
+      (cancelled) => this.#engine.volumes.mount(cancelled),
+    );
     this.#followers = new Followers(() => this.#config, ports);
     this.#units = new MirrorUnits(() => this.#config, ports);
     this.#engine = new MirrorEngine(() => this.#config, record, ports, {
@@ -123,6 +130,8 @@ export class ManualMirror implements Hosted {
   adopt(): void {
     this.#vip?.adopt(this.#config, this.#state.phase, this.#state.role);
     void this.#followClients(this.#state);
+    // A manual primary also serves while its application waits for the secondary.
+    if (this.#state.role === 'prim') this.#engine.volumes.adopt(false);
     this.#take({ kind: 'adopt' });
   }
 
