@@ -8,6 +8,7 @@
  *   --bucket       like --mirror, with MinIO as the arbiter
  *   --half-away    like --mirror, with the arbiter away for half of the time
  *   --durability   generated programs, whose confirmed changes must be on both servers (test/support/durability)
+ *   --volume       the same on a volume
  *   --calm         loads that must not cause a takeover (test/long/lab/pair-calm.test.ts), each for that
  *                  long
  *   --path         faults between clients and services, which the verdict must show (test/support/lab/path)
@@ -27,6 +28,7 @@ const switches = {
   '--bucket': { file: mirror, workload: 'bucket' },
   '--half-away': { file: mirror, workload: 'half-away' },
   '--durability': { file: 'dist/test/long/replica/durability.test.js' },
+  '--volume': { file: 'dist/test/long/replica/volume-generated.test.js' },
   '--calm': { file: 'dist/test/long/lab/pair-calm.test.js' },
   '--path': { file: 'dist/test/long/lab/path-nemesis.test.js' },
   '--steady': { file: 'dist/test/long/lab/path-steady.test.js' },

@@ -12,7 +12,8 @@ import { checkPatterns, compiled, testFiles } from './lib/tiers.mjs';
 
 const isVerifier = (file) => file.endsWith('/verifier.test.ts');
 const isArm64 = (file) => file.endsWith('/arm64.test.ts');
-const needsPackage = (file) => !isVerifier(file) && !file.endsWith('/durability.test.ts');
+const needsPackage = (file) =>
+  !isVerifier(file) && !/\/(?:durability|volume)\.test\.ts$/.test(file);
 
 await runMain(async () => {
   if (process.getuid() !== 0)

@@ -13,6 +13,7 @@ export interface Platform {
   /** The folder with the disk and the key, and the one with the kernel and its initrd. */
   readonly image: string;
   readonly boot: string;
+  readonly memoryMib?: number;
 }
 
 export const amd64: Platform = {
@@ -42,7 +43,7 @@ export function machine(
   platform = amd64,
 ): string[] {
   return [
-    ...[...platform.qemu, '-accel', 'tcg', '-m', '1536'],
+    ...[...platform.qemu, '-accel', 'tcg', '-m', String(platform.memoryMib ?? 1536)],
     ...['-nodefaults', '-display', 'none', '-serial', 'stdio'],
     ...['-kernel', kernel, '-initrd', initrd],
     ...['-append', `console=${platform.console} ${faster} ${parameters}`],

@@ -129,6 +129,7 @@ bool Caller::call(const Step& step) {
 bool Caller::call_on_file(const Step& step, int fd) {
   if (step.call == "fsync") return fsync(fd) == 0;
   if (step.call == "fdatasync") return fdatasync(fd) == 0;
+  if (step.call == "syncfs") return syncfs(fd) == 0;
   if (step.call == "msync") return msync(mapping(step.path).data(), largest_file, MS_SYNC) == 0;
   if (step.call == "truncate") return ftruncate(fd, step.offset) == 0;
   if (step.call == "chmod") return fchmod(fd, mode_of(step)) == 0;

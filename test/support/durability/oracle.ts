@@ -42,6 +42,7 @@ function valuesOf(cell: Cell, file: Found | undefined): number[] {
 
 function covers({ step, began }: Outcome, change: Change): boolean {
   if (step === change.step) return step.flags?.some((flag) => flag.endsWith('SYNC')) === true;
+  if (step.call === 'syncfs') return change.ended <= began;
   if (!step.call.endsWith('sync') || change.ended > began) return false;
   return step.call.endsWith('fsync') || !['mode', 'attribute'].includes(change.cell.kind);
 }
@@ -70,7 +71,9 @@ export class Oracle {
   succeeded(outcome: Outcome): Change[] {
     const { step, ended } = outcome;
     for (const change of this.#ofStep.get(step) ?? []) change.ended = ended;
-    const confirmed = (this.#ofPath.get(step.path) ?? []).filter(
+    const concerned =
+      step.call === 'syncfs' ? [...this.#ofPath.values()].flat() : this.#ofPath.get(step.path);
+    const confirmed = (concerned ?? []).filter(
       (change) => change.confirmedBy === null && covers(outcome, change),
     );
     for (const change of confirmed) change.confirmedBy = step;

@@ -57,6 +57,7 @@ export class Program {
   readonly #bystander: Thread;
   readonly #ways: readonly string[];
   readonly #syncs: readonly string[];
+  readonly #isOnVolume: boolean;
   readonly #odds: Record<'direct' | 'synchronous' | 'ordered', number>;
   /** The thread that has synced last. Real programs tend to leave that to the same one. */
   #flusher: Thread;
@@ -64,12 +65,19 @@ export class Program {
   readonly #steps: Step[] = [];
 
   /** Programs that run together share `ids`, and their `firstThread` is `maxThreads` apart. */
-  constructor(chance: Chance, ids: { next: number }, folder: string, firstThread: number) {
+  constructor(
+    chance: Chance,
+    ids: { next: number },
+    folder: string,
+    firstThread: number,
+    isOnVolume = false,
+  ) {
     const path = `${folder}/file`;
     const size = chance.pick(blockSizes);
     const few = (all: readonly string[]) =>
       Array.from({ length: chance.pick([1, 1, 2, 3, 6]) }, () => chance.pick(all));
     this.#chance = chance;
+    this.#isOnVolume = isOnVolume;
     this.#ids = ids;
     this.#folders = [folder, `${folder}/below`];
     this.#path = path;
@@ -102,7 +110,7 @@ export class Program {
     // The file is created with this mode, and a chmod that keeps it has nothing to wait for.
     this.#values.set(this.#whole.mode, S_IFREG + 0o644);
     this.#ways = few(ways);
-    this.#syncs = few(syncs);
+    this.#syncs = few(isOnVolume ? [...syncs, 'syncfs', 'syncfs', 'syncfs'] : syncs);
     this.#odds = {
       direct: chance.pick([0, 0.5, 1]),
       synchronous: chance.pick([0, 0, 0.3, 1]),
@@ -244,6 +252,8 @@ export class Program {
     let word: number | null = this.#ids.next;
     if (call === 'fallocate') {
       const mode = chance.pick([[], ['FALLOC_FL_ZERO_RANGE'], ['FALLOC_FL_PUNCH_HOLE']]);
+      // On some kernels, even a bare ext4 ignores O_SYNC when it zeroes whole blocks.
+      if (this.#isOnVolume && mode.includes('FALLOC_FL_ZERO_RANGE')) flags.length = 0;
       flags.push(...mode);
       word = mode.length === 0 ? null : 0;
     }

@@ -19,6 +19,8 @@ export interface Rig {
   readonly application: ChildProcess;
   /** A hold ends once nothing has returned for this long. If it is too short, faults are missed, but none is invented. */
   readonly quietMs: number;
+  /** On a volume, the promises are those of ext4. */
+  readonly isOnVolume?: boolean;
   /** From when this resolves until `release` is called, the secondary takes and answers nothing. */
   hold(): Promise<unknown>;
   release(): Promise<unknown>;
@@ -81,7 +83,14 @@ export class Trial {
     await this.run(this.#programs.flatMap((program) => program.close()));
     const programs = Array.from(
       { length: programsAtOnce },
-      (_, n) => new Program(this.#chance, this.#ids, `p${this.#ids.next}-${n}`, n * maxThreads),
+      (_, n) =>
+        new Program(
+          this.#chance,
+          this.#ids,
+          `p${this.#ids.next}-${n}`,
+          n * maxThreads,
+          this.#rig.isOnVolume,
+        ),
     );
     this.#programs = programs;
     await this.run(programs.flatMap((program) => program.begin()));

@@ -49,6 +49,8 @@ for device in null zero full random urandom tty fuse net/tun; do
   touch "dev/$device"
   mount --bind "/dev/$device" "dev/$device"
 done
+mknod -m 600 dev/loop-control c 10 237
+for n in $(seq 0 63); do mknod -m 600 dev/loop$n b 7 $n; done
 mkdir dev/pts dev/shm
 mount -t devpts -o newinstance,ptmxmode=0666,mode=0620,gid=5 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
