@@ -16,7 +16,7 @@ import { bareSide, type Side } from './write/side.ts';
 
 type JobName = keyof typeof jobs;
 const jobNames = Object.keys(jobs) as JobName[];
-const sideNames = ['bare', 'pass-through', 'fsync', 'strict', 'GlusterFS'] as const;
+const sideNames = ['bare', 'pass-through', 'fsync', 'strict', 'volume', 'GlusterFS'] as const;
 
 interface Contestant extends Omit<Side, 'title'> {
   readonly title: string;
@@ -47,7 +47,10 @@ async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Cont
   const all = [
     { ...(await bareSide(host, backing)), beneath: null },
     ...(wanted.includes('pass-through') ? [await passThrough(host, backing)] : []),
-    ...own.map((side) => ({ ...side, beneath: side.dir.replace(backing.base, plainView) })),
+    ...own.map((side) => ({
+      ...side,
+      beneath: side.title === 'volume' ? null : side.dir.replace(backing.base, plainView),
+    })),
     ...peers.map((side) => ({ ...side, beneath: `${backing.base}/brick` })),
   ];
   for (const side of all) run.atEnd(() => side.stop());
@@ -72,7 +75,9 @@ async function measure(host: Host, side: Contestant, names: readonly JobName[]):
   }
   const dirs = side.beneath === null ? [side.dir] : [side.dir, side.beneath];
   const paths = dirs.map((dir) => `${dir}/large`);
-  if (names.includes('large')) note('copies', await cachedCopies(host, paths));
+  // The copy of a volume's file in the cache of its image has no name to ask for.
+  if (names.includes('large') && side.title !== 'volume')
+    note('copies', await cachedCopies(host, paths));
   await host.exec(['sync'], { timeoutMs: 180_000 });
 }
 
@@ -118,6 +123,14 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
       'unpack them with ack="strict", time / that of bare',
       ratioOf(of('strict', 'unpack'), of('bare', 'unpack')),
       13,
+    ),
+    ...Object.entries({ unpack: 1.3, read: 1.1, remove: 1.1, sixteen: 3 }).map(([name, limit]) =>
+      target(
+        `volume-${name}`,
+        `${jobs[name as JobName].title.replace(/, [^,]*$/, '')} on a volume, time / that of bare`,
+        ratioOf(of('volume', name), of('bare', name)),
+        limit,
+      ),
     ),
     target('copies', 'copies in the page cache', medianOf(of('fsync', 'copies')), 1.2),
   ];

@@ -1,10 +1,11 @@
 /**
- * Provides the sides that use Holdfast: the mount alone, and a replicated directory under each
- * policy.
+ * Provides the sides that use Holdfast: the mount alone, a replicated directory under each
+ * policy, and a volume.
  */
 import type { Backing } from '../../src/lab/backing.ts';
 import type { Lab } from '../../src/lab/lab.ts';
 import { ReplicaPair, ReplicaProcess } from '../../src/lab/replica.ts';
+import { replicaProgram } from '../../src/native/replica.ts';
 import type { Side } from './side.ts';
 
 const policies = [
@@ -21,6 +22,25 @@ async function mountSide(lab: Lab, backing: Backing): Promise<Side> {
   const process = await ReplicaProcess.start(host, `mounted-${backing.kind}`);
   await process.client.request('open', { role: 'mount', state, dir });
   return { title: 'mount', dir, stop: () => process.stop() };
+}
+
+async function volumeSide(lab: Lab, { base, kind }: Backing): Promise<Side> {
+  const host = lab.host('s1');
+  const [dir, store] = [`${base}/volume`, `${base}/store`];
+  const options = { name: `volume-${kind}`, stateDir: `${base}/state-volume`, port: 5640 };
+  const pair = await ReplicaPair.start(lab, { ...options, dir: store, isStore: true });
+  await host.exec(['mkdir', '-p', dir]);
+  await host.exec([replicaProgram, '--volume', `mount store=${store} dir=${dir} bytes=${2 ** 30}`]);
+  const watch = [replicaProgram, '--volume', `watch dir=${dir}`];
+  const flusher = await host.spawn(watch, { stdio: 'pipe' });
+  flusher.child.stdout?.resume();
+  const stop = async (): Promise<void> => {
+    flusher.child.stdin?.end();
+    await flusher.ended;
+    await host.exec(['umount', dir]);
+    await pair.stop();
+  };
+  return { title: 'volume', dir, stop, pair };
 }
 
 /** Returns the selected sides that use Holdfast. */
@@ -42,5 +62,8 @@ export async function holdfastSides(
     });
     sides.push({ title: policy.title, dir: pair.dir, stop: () => pair.stop(), pair });
   }
+  // tmpfs cannot reserve the blocks of an image.
+  if (wanted.includes('volume') && backing.kind !== 'tmpfs')
+    sides.push(await volumeSide(lab, backing));
   return sides;
 }

@@ -13,6 +13,7 @@ export const sideNames = [
   'fsync',
   'received',
   'strict',
+  'volume',
   'GlusterFS',
   'PostgreSQL',
 ] as const;
