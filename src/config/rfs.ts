@@ -14,14 +14,10 @@ import type {
 } from './model.ts';
 import { suggestion } from './suggest.ts';
 import { formatSize, parseSize } from './values.ts';
-import { defaultStoreOf, volumeBytes } from './volumes.ts';
+import { defaultStoreOf, directoriesMax, volumeBytes } from './volumes.ts';
 import type { Element } from './xml.ts';
 
-/**
- * Maximum number of directories in a module. The replication engine keeps a descriptor and a mount
- * for each.
- */
-export const directoriesMax = 16;
+export { directoriesMax };
 /**
  * Maximum number of patterns and paths for a directory. Each change is compared with all of them.
  */

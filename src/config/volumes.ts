@@ -9,6 +9,9 @@ export interface Volume {
   readonly bytes: number;
 }
 
+/** Maximum number of directories and stores in a module. The replication engine keeps a descriptor and a mount for each. */
+export const directoriesMax = 16;
+
 /** The upper bound is the largest file of ext4. */
 export const volumeBytes = { low: 64 * 2 ** 20, high: 16_000 * 2 ** 30 } as const;
 

@@ -11,14 +11,15 @@ const inPair = (name: string) => ['system/lab/pair-volume', name] as const;
 
 const bugs: readonly PlantedBug[] = [
   {
-    name: 'the role ends before the volume is flushed',
+    name: 'the role ends while the volume is still mounted',
     edit: inPrograms('if (volumesOf(config).length === 0)', 'if (config)'),
     test: inPair('a swap carries'),
-    seen: /expected: '300'/,
+    // Whether files are missing depends on the last regular flush.
+    seen: /expected: '(?:300)?'/,
   },
   {
     name: 'the next agent does not flush the volume',
-    edit: inPrograms('isMounted || isServing', 'false'),
+    edit: inPrograms('isMounted || isServing', 'isMounted && !isServing'),
     test: inPair('what nobody syncs'),
     seen: /the write to arrive/,
   },
