@@ -295,6 +295,26 @@ static __always_inline int farm_carry_out(void* ctx, const bool tc, void* data, 
   return v.action;
 }
 
+/* Does the same as farm_opaque for a flow, which a global function might change. */
+__attribute__((noinline)) int farm_opaque_flow(struct farm_flow* f) {
+  asm volatile("" : : "r"(f) : "memory");
+  return 0;
+}
+
+/*
+ * Makes the verifier forget how a packet was parsed, so that it checks the following code once, and
+ * not once for each kind of packet. Some kernels would otherwise give up.
+ */
+static __always_inline void farm_forget(void* ctx, const bool tc, void** data, void** end,
+                                        __u32* l3, struct farm_flow* f) {
+  const volatile struct __sk_buff* skb = ctx;
+  const volatile struct xdp_md* xdp = ctx;
+  farm_opaque_flow(f);
+  *l3 = (__u32)farm_opaque(*l3);
+  *data = (void*)(long)(tc ? skb->data : xdp->data);
+  *end = (void*)(long)(tc ? skb->data_end : xdp->data_end);
+}
+
 /*
  * The common part of the two ingress programs. Returns what the caller has to do: FARM_PASS,
  * FARM_ACCEPT, FARM_DROP, FARM_TUNNEL, or, for FARM_ANSWER and FARM_FORWARD, send the frame out of
@@ -326,7 +346,10 @@ static __always_inline int farm_ingress(void* ctx, const bool tc, void* data, vo
         break;
     }
   }
-  if (decide) farm_decide(ctx, tc, data, end, l3, &f, &v);
+  if (decide) {
+    farm_forget(ctx, tc, &data, &end, &l3, &f);
+    farm_decide(ctx, tc, data, end, l3, &f, &v);
+  }
   if (v.action == FARM_PASS) return FARM_PASS;
   if (v.action != FARM_DROP) return farm_carry_out(ctx, tc, data, end, l3, &f, &v);
   farm_count(&v);
