@@ -1,5 +1,5 @@
 /** Builds the released versions of Holdfast from the history, for the tests that run them beside this one. */
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
   mkdirSync,
@@ -25,6 +25,12 @@ const thirdCommit = '8f956a3e';
 /** The fourth release, and the last without the member list. */
 const fourthCommit = 'dda1a99c';
 
+/**
+ * Some kernels refuse the filter of the fourth release as too complex. Its tests use this later version of one file,
+ * which differs only in a hint for the verifier.
+ */
+const fourthMends = { 'native/filter/farm.bpf.c': '8785f459732d143e4cd7a3b8ed1223f645e237cd' };
+
 /** The environment variable that names the folder of the build. The tests find it there, too. */
 export const firstVersionVariable = 'HOLDFAST_FIRST_VERSION';
 
@@ -44,11 +50,16 @@ export function whyNoFirstVersion() {
  * Unpacks the commit into `folder` and runs one of its own tools there. The native programs that only its tests use
  * are left out.
  */
-function buildInto(folder, { commit, tool, forTests }) {
+function buildInto(folder, { commit, tool, forTests, mends = {} }) {
   const archive = join(folder, 'sources.tar');
   quietly(`${commit}: sources`, 'git', ['archive', `--output=${archive}`, commit]);
   quietly(`${commit}: unpack`, 'tar', ['-xf', archive, '-C', folder]);
   rmSync(archive);
+  for (const [path, blob] of Object.entries(mends))
+    writeFileSync(
+      join(folder, path),
+      execFileSync('git', ['cat-file', 'blob', blob], { cwd: root }),
+    );
   const targets = join(folder, 'binding.gyp');
   writeFileSync(targets, readFileSync(targets, 'utf8').replace(forTests, ''));
   quietly(`${commit}: build`, process.execPath, [join(folder, tool)]);
@@ -68,11 +79,11 @@ export function firstVersion() {
 /** Like `firstVersion`, for the later ones. Their packages are in `build/packages` of the folder. */
 export const secondVersion = () => packagedOnce('build/second-version', secondCommit);
 export const thirdVersion = () => packagedOnce('build/third-version', thirdCommit);
-export const fourthVersion = () => packagedOnce('build/fourth-version', fourthCommit);
+export const fourthVersion = () => packagedOnce('build/fourth-version', fourthCommit, fourthMends);
 
-function packagedOnce(folder, commit) {
+function packagedOnce(folder, commit, mends) {
   const forTests = /^.*test\/tools\/tools\.gypi.*\n/gm;
-  return builtOnce(join(root, folder), { commit, tool: 'tools/package.mjs', forTests });
+  return builtOnce(join(root, folder), { commit, tool: 'tools/package.mjs', forTests, mends });
 }
 
 function builtOnce(folder, recipe) {
