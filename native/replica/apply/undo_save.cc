@@ -149,7 +149,7 @@ int UndoCapture::save_range(const Subject& subject, const Time& mtime, uint64_t 
   const int flags = fcntl(fd, F_GETFL);
   if (flags >= 0 && (flags & O_NOATIME) == 0) fcntl(fd, F_SETFL, flags | O_NOATIME);
   while (from < to) {
-    const off_t found = lseek(fd, static_cast<off_t>(from), SEEK_DATA);
+    const off_t found = seek_data(fd, from);
     if (found < 0 && errno != ENXIO && errno != EINVAL) return errno;
     uint64_t data = found >= 0 ? static_cast<uint64_t>(found) : errno == ENXIO ? to : from;
     data = std::min(data, to);

@@ -98,7 +98,7 @@ int hash_leaves(int fd, uint64_t offset, uint32_t count, std::vector<Hash>& out,
   for (uint32_t i = 0; i < count && offset < size; i++, offset += leaf_size) {
     const size_t wanted = std::min<uint64_t>(leaf_size, size - offset);
     if (data <= offset) {
-      const off_t found = lseek(fd, static_cast<off_t>(offset), SEEK_DATA);
+      const off_t found = seek_data(fd, offset);
       data = found >= 0 ? static_cast<uint64_t>(found) : errno == ENXIO ? size : offset;
     }
     if (wanted == leaf_size && data >= offset + leaf_size) {

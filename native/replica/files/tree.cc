@@ -1,7 +1,13 @@
 #include "replica/files/tree.h"
 
 #include <fcntl.h>
+#include <linux/fiemap.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <unistd.h>
+
+// Before glibc 2.36, this header compiles only after sys/mount.h.
+#include <linux/fs.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -261,6 +267,23 @@ Fd open_mount_point(const std::string& path) {
 Fd quiet_reader(const OpenFile& file) {
   const int type = file.type == S_IFDIR ? O_DIRECTORY : 0;
   return Fd(open(ProcPath(file.fd.get()).text, O_RDONLY | O_NOATIME | O_CLOEXEC | type));
+}
+
+off_t seek_data(int fd, uint64_t from) {
+  constexpr uint64_t small_file = 1 << 20;
+  const off_t found = lseek(fd, static_cast<off_t>(from), SEEK_DATA);
+  if (found != static_cast<off_t>(from) || from < small_file) return found;
+  alignas(fiemap) uint8_t memory[sizeof(fiemap) + sizeof(fiemap_extent)] = {};
+  auto* map = reinterpret_cast<fiemap*>(memory);
+  map->fm_start = from;
+  map->fm_length = small_file;
+  map->fm_extent_count = 1;
+  const fiemap_extent& extent = map->fm_extents[0];
+  if (ioctl(fd, FS_IOC_FIEMAP, map) != 0 || (extent.fe_flags & FIEMAP_EXTENT_UNWRITTEN) == 0)
+    return found;
+  // Pages that somebody has written to stay in the cache, and so remain data.
+  posix_fadvise(fd, off_t(extent.fe_logical), off_t(extent.fe_length), POSIX_FADV_DONTNEED);
+  return lseek(fd, found, SEEK_DATA);
 }
 
 }  // namespace holdfast::replica

@@ -98,4 +98,10 @@ Fd open_mount_point(const std::string& path);
  */
 Fd quiet_reader(const OpenFile& file);
 
+/**
+ * Does what lseek does with SEEK_DATA, for a caller that reads the data. Blocks that were allocated
+ * but never written count as data while they are cached, so readahead would lead through them all.
+ */
+off_t seek_data(int fd, uint64_t from);
+
 }  // namespace holdfast::replica

@@ -56,7 +56,7 @@ int shape_of(int fd, Shape& out) {
  */
 uint64_t next_data(int fd, uint64_t from, uint64_t size) {
   if (from >= size) return size;
-  const off_t found = lseek(fd, static_cast<off_t>(from), SEEK_DATA);
+  const off_t found = seek_data(fd, from);
   if (found < 0) return errno == ENXIO ? size : from;
   return std::min<uint64_t>(static_cast<uint64_t>(found), size);
 }

@@ -50,6 +50,22 @@ describe('files without data', { skip: cannotRun, timeout: 240_000 }, () => {
     });
   }
 
+  test('a first copy sends no allocated blocks that readahead has brought into the cache', async () => {
+    await duo.sh(
+      duo.prim,
+      'fallocate -l 200M image; dd if=/dev/urandom of=image bs=1M count=20 conv=notrunc,fsync status=none',
+    );
+    await duo.settled();
+    await duo.second.request('close');
+    await duo.alone();
+    await duo.sh(duo.second, 'find . -mindepth 1 -delete');
+    await duo.sh(duo.prim, 'head -c 100M image | cksum');
+    await duo.openSecond({ fullsync: 1 });
+    await duo.inSync();
+    const sentMib = Number((await duo.prim.status()).all['resync_sent']) / 2 ** 20;
+    assert.ok(sentMib >= 20 && sentMib < 40, `${sentMib} MiB were sent`);
+  });
+
   test('a comparison reads no holes: at its pace it would take minutes', async () => {
     await duo.sh(duo.prim, 'truncate -s 64G sparse; echo end >>sparse');
     await duo.settled();
