@@ -14,6 +14,7 @@ import {
   compiled,
   matches,
   mentions,
+  needsDocker,
   needsRelease,
   needsTrixieApplications,
   releases,
@@ -70,6 +71,8 @@ await runMain(async () => {
   const packages =
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
   if (!(await packages) || !(await roots)) process.exit(1);
+  if (files.some(needsDocker) && !(await job(0, 'debian-roots.mjs', 'dockerRoots')))
+    process.exit(1);
   const trixie =
     withPresets.length > 0
       ? job(10, 'debian-roots.mjs', 'trixieApplicationsRoot')

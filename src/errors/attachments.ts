@@ -41,6 +41,6 @@ export const attachmentErrors = {
   },
   'HF-RISK-139': {
     sentence: 'the application uses a container of {unit}, which would not move with it',
-    hint: 'Give the container a unit of its own, as docs/operate/protect.md describes, and add that. If each server may have its own, accept this risk.',
+    hint: 'Give the container a unit of its own, as docs/operate/docker.md describes, and add that. If each server may have its own, accept this risk.',
   },
 } as const;

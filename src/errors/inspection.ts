@@ -100,4 +100,8 @@ export const inspectionErrors = {
     sentence: 'the journal in {dir} is in memory, so a power failure may lose confirmed data',
     hint: 'Set journaldir of <rfs> to a folder on a disk.',
   },
+  'HF-RISK-075': {
+    sentence: 'the application uses {path}, which is not replicated',
+    hint: `Run \`holdfast protect {module} --dir {path}\`. ${orIgnore}`,
+  },
 } as const;

@@ -139,8 +139,8 @@ export const protectErrors = {
     hint: "Move the data elsewhere, or confirm with `--dir {dir}`, which also replaces the other server's files and SSH keys there. `--ignore {dir}` leaves it out.",
   },
   'HF-PROTECT-044': {
-    sentence: '{unit} cannot be protected as a whole, because its images cannot be replicated',
-    hint: 'Write a unit that starts the containers, as with `docker compose up -d`, and load their images on both servers. Then protect that unit, with --dir for each volume and with --port.',
+    sentence: '{unit} cannot be protected in this way, because its images would not be replicated',
+    hint: 'For Docker, run `holdfast protect docker --vip ADDRESS` without --farm, --preset or --ignore for its data. For another engine, protect the units that start the containers.',
   },
   'HF-PROTECT-049': {
     sentence: 'the command of --check does not succeed on this server: {reason}',

@@ -19,11 +19,15 @@ export interface Finding {
   readonly risks?: readonly string[];
   /** The directories in which the application keeps data. */
   readonly data?: readonly string[];
+  /** Those of them that must be volumes, and whose contents are the application's concern. */
+  readonly volumes?: readonly string[];
+  /** Further directories to replicate, without which a takeover loses nothing. */
+  readonly uses?: readonly string[];
   /** What this server needs of the others, and what it has. */
   readonly stocks?: readonly Stock[];
   /** Sentences about what the application confirms without syncing it. */
   readonly unsynced?: readonly string[];
-  /** Configuration that `protect` is to compare between the servers. */
+  /** Configuration that is to be kept equal on the servers. */
   readonly compared?: readonly string[];
   /** The ids of its processes outside its units. */
   readonly processes?: readonly string[];
@@ -100,6 +104,8 @@ export function readFindings(output: string): Finding {
   const shared: SharedFact[] = [];
   const risks: string[] = [];
   const data: string[] = [];
+  const volumes: string[] = [];
+  const uses: string[] = [];
   const stocks: Stock[] = [];
   const unsynced: string[] = [];
   const compared: string[] = [];
@@ -119,12 +125,25 @@ export function readFindings(output: string): Finding {
     else if (word === 'same' && name !== '') shared.push({ name, value, state: 'missing' });
     else if (word === 'alike' && name !== '') shared.push({ name, value, state: 'advice' });
     else if (word === 'data' && text.startsWith('/')) data.push(text);
+    else if (word === 'volume' && text.startsWith('/')) {
+      data.push(text);
+      volumes.push(text);
+    } else if (word === 'uses' && text.startsWith('/')) uses.push(text);
     else if ((word === 'needs' || word === 'has') && name !== '')
       stocks.push({ word, kind: name, names: value.match(/[^\s,]+/g) ?? [] });
     else if (word === 'unsynced') unsynced.push(text);
     else if (word === 'compare' && text.startsWith('/')) compared.push(text);
     else if (word === 'process') processes.push(...(text.match(/\d+/g) ?? []));
   }
-  const lists = Object.entries({ risks, data, stocks, unsynced, compared, processes });
+  const lists = Object.entries({
+    risks,
+    data,
+    volumes,
+    uses,
+    stocks,
+    unsynced,
+    compared,
+    processes,
+  });
   return { found, shared, ...Object.fromEntries(lists.filter(([, list]) => list.length > 0)) };
 }

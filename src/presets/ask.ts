@@ -15,6 +15,7 @@ export interface Subject {
 }
 
 const readyMs = 10_000;
+const releaseMs = 90_000;
 
 function environment({ units, port, isServing }: Subject): Record<string, string> {
   const vars = { SERVICES: units.join(' '), ...(port !== undefined && { PORT: String(port) }) };
@@ -44,7 +45,13 @@ export function tryReadyScript({ folder }: Preset, subject: Subject): Promise<st
   return tryCheck(file, [file], subject, { cwd: folder, timeout: readyMs });
 }
 
-/** Does the same for a shell command. */
+/** Runs `after_release`, and returns why it fails, or null. */
+export function tryReleaseScript({ folder }: Preset, subject: Subject): Promise<string | null> {
+  const file = join(folder, 'after_release');
+  return tryCheck(file, [file], subject, { cwd: folder, timeout: releaseMs });
+}
+
+/** Runs a shell command, and returns why it fails, or null. */
 export function tryCommand(command: string, subject: Subject, ms: number): Promise<string | null> {
   // Unlike Node.js, `timeout` also ends the children of the shell.
   const words = [

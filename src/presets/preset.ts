@@ -45,6 +45,7 @@ export const Description = z
     compare: paths,
     ignore: paths,
     checks: z.array(Request).readonly(),
+    portsChange: z.boolean(),
     companions: texts,
     everywhere: texts,
     files: z.array(z.strictObject({ path, from: text, unless: text.optional() })),

@@ -114,7 +114,9 @@ export async function chooseChecks(app: Checked, services: readonly RunningServi
   const requests = new Map<Part, PortCheck>();
   /** The units that would hang unnoticed. */
   const unchecked: string[] = [];
+  const portsChange = presets.some((one) => one.portsChange);
   for (const part of parts) {
+    if (portsChange && (part !== front || health === undefined)) continue;
     if (part === front && command !== undefined) continue;
     const wish = part === front ? health : undefined;
     const { checks = [], scripts: own = {} } = part.preset ?? {};
@@ -127,7 +129,8 @@ export async function chooseChecks(app: Checked, services: readonly RunningServi
     else unchecked.push(part.name);
   }
   const script = scripts.find(
-    (one) => front === undefined || ('preset' in one && one.preset === front.preset?.name),
+    (one) =>
+      front === undefined || portsChange || ('preset' in one && one.preset === front.preset?.name),
   );
   const chosen = (front && requests.get(front)) ?? (port === undefined ? script : null) ?? null;
   const gate = command === undefined ? chosen : null;

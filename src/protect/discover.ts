@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { type BackendSearch, backendsOf } from '../agent/inspection/backends.ts';
 import { isWithin, textOf } from '../agent/inspection/places.ts';
 import { outermostOf } from '../agent/observation/learned.ts';
-import { isAccessSetting, isCommonFolder, treeOf } from '../agent/observation/rules.ts';
+import { isAccessSetting, isCommonFolder, isEngine, treeOf } from '../agent/observation/rules.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ProtectOrder } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
@@ -69,8 +69,8 @@ async function usersOf(
   return unique(lines.map((line) => line.split(':')[0] ?? '')).filter((name) => name !== 'root');
 }
 
-function presetDirectories({ name, directories = [] }: Preset, { data = [] }: Finding) {
-  return [...directories, ...data].flatMap((path) => directoryAt(path, `preset ${name}`));
+function presetDirectories({ name, directories = [] }: Preset, { data = [], uses = [] }: Finding) {
+  return [...directories, ...data, ...uses].flatMap((path) => directoryAt(path, `preset ${name}`));
 }
 
 /** Returns why the data of a preset is unknown. Only `"directories": []` says that there may be none. */
@@ -96,6 +96,7 @@ function chosenDirectories(
   found: readonly FoundDirectory[],
   { dirs = [] }: ProtectOrder,
   ignored: readonly string[],
+  volumes: readonly string[],
 ) {
   const given = dirs.map((dir) => {
     const [one] = directoryAt(dir, '--dir');
@@ -109,7 +110,8 @@ function chosenDirectories(
     // Unasked, this would replace the SSH keys of the other server.
     const isHome = /^\/home(?:\/[^/]+)?$/.test(path) && given.every((one) => one.path !== path);
     if (isHome) throw new HoldfastError('HF-PROTECT-043', { dir: path });
-    if (belongsToServer(path)) throw new HoldfastError('HF-PROTECT-007', { dir: path });
+    if (belongsToServer(path) && !volumes.includes(path))
+      throw new HoldfastError('HF-PROTECT-007', { dir: path });
   }
   return { all, given };
 }
@@ -193,7 +195,14 @@ export async function discover({ order, services }: DiscoveryOrder) {
   ];
   const unshared = isFarm ? pathsOf(outermost(found)) : [];
   const left = (order.ignore ?? []).map(meantBy);
-  const { all: narrow, given } = chosenDirectories(isFarm ? [] : found, order, left);
+  const volumes = answers
+    .flatMap(([, finding]) => finding.volumes ?? [])
+    .filter((path) => !isFarm && !isWithin(path, left));
+  const engine = units.findLast(isEngine);
+  const hasProblem = answers.some(([, finding]) => problemsIn(finding).length > 0);
+  if (engine !== undefined && volumes.length === 0 && !hasProblem)
+    throw new HoldfastError('HF-PROTECT-044', { unit: engine });
+  const { all: narrow, given } = chosenDirectories(isFarm ? [] : found, order, left, volumes);
   const servers = presets.flatMap(({ mode, compare = [] }) => (mode === 'farm' ? compare : []));
   const code = isFarm ? [] : [...unknown.flatMap(codeOf), ...sitesIn(servers)];
   const data = pathsOf(narrow);
@@ -233,6 +242,7 @@ export async function discover({ order, services }: DiscoveryOrder) {
     hasUnknown,
     ...(doubts.length > 0 && { doubts }),
     ...(notes.length > 0 && { notes }),
+    ...(volumes.length > 0 && { volumes }),
     ...(pids.length > 0 && { hasOutsiders: true }),
     /** Other services that would lose a directory on the secondary, where it is read-only. */
     tenants: await tenantsOf(guessed, users, others),

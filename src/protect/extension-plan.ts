@@ -177,7 +177,7 @@ async function obstaclesOf(
     stored.xml !== stored.inForce && 'its userconfig.xml has edits that are not applied',
     restarts && mode === 'mirror' && late !== undefined && 'both servers must be ready for that',
     restarts && mode === 'farm' && 'this unit would need a restart of the whole farm',
-    ...app.everywhere.map((unit) => `${unit} needs a module of its own`),
+    ...[...app.everywhere, ...(app.volumes ?? [])].map((one) => `${one} needs a module of its own`),
     ...installed.volumes
       .filter(({ dir, store }) => isWithin(dir, dirs) || isWithin(store, dirs))
       .map(({ dir }) => `a replicated directory cannot contain the volume ${dir}`),

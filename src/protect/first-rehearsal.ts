@@ -1,4 +1,5 @@
 /** The last step of `protect`, whose outcome shows only in the verdict. */
+import { isEngine } from '../agent/observation/rules.ts';
 import { modulePath } from '../agent/upgrade/moves.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import { unlessSilent } from '../cluster/modules/reach.ts';
@@ -9,7 +10,7 @@ import type { Team } from './servers.ts';
 const timeoutMs = 600_000;
 
 export const rehearsalSteps = (design: Design): string[] =>
-  needsProof(design)
+  needsProof(design) && !design.app.units.some(isEngine)
     ? [`Rehearse a takeover on ${design.servers[1]}, in a sandbox that clients do not notice.`]
     : [];
 

@@ -23,6 +23,8 @@ import type { SyncChange } from '../contract/answers/audit.ts';
 import { HoldfastError } from '../errors.ts';
 import { checkModuleName, moduleDirs } from '../module/name.ts';
 import { searchHolders } from '../native/replica.ts';
+import { tryReleaseScript } from '../presets/ask.ts';
+import { readPresets } from '../presets/catalogue.ts';
 import { ifMissing, syncDirectory } from '../system/durable.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
@@ -53,6 +55,7 @@ import {
   giveBack,
   plannedVolumes,
   clearStore,
+  refuseMounts,
   type Shortage,
   shortageOf,
   withConfiguredVolumes,
@@ -87,6 +90,16 @@ const placesOf = (record: ProtectRecord): string[] => [...dirsOf(record), ...sto
 /** A disk that fails must not keep a module from being removed. */
 async function hasRestoreNote(record: ProtectRecord): Promise<boolean> {
   return (await within(5000, readNote(placesOf(record)), () => null).catch(() => null)) !== null;
+}
+
+/** Runs the scripts that presets have for that, and returns why they have failed. */
+async function afterRelease({ preset, units }: ProtectRecord['plan']): Promise<string[]> {
+  // A preset that has become unreadable must not keep a module from being removed.
+  const presets = await readPresets(preset?.split(', ') ?? []).catch(() => []);
+  const failures = presets
+    .filter(({ scripts }) => 'after_release' in scripts)
+    .map((one) => tryReleaseScript(one, { units, isServing: true }));
+  return (await Promise.all(failures)).filter((why) => why !== null);
 }
 
 async function relink({ links }: ProtectRecord): Promise<void> {
@@ -375,7 +388,10 @@ export class LocalServer {
 
   async #lead({ plan }: ProtectRecord): Promise<void> {
     const { module } = plan;
-    for (const volume of plannedVolumes(plan)) await finishCopy(volume);
+    for (const volume of plannedVolumes(plan)) {
+      refuseMounts(volume.dir, this.#agent.node);
+      await finishCopy(volume);
+    }
     try {
       await this.#agent.prim(module, false, false);
     } catch (error) {
@@ -540,7 +556,7 @@ export class LocalServer {
         await this.#agent.installModule(name, Buffer.from(archive, 'base64'), false);
       if (wasStarted) await this.#agent.command(name, 'start');
     }
-    return [];
+    return afterRelease(plan);
   }
 
   #status(module: string): ModuleStatus | null {

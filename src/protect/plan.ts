@@ -90,8 +90,6 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
   const { volumes = [], volumeSize } = order;
   if (order.farm === true && volumes.length > 0)
     throw wrongValue('--volume', 'an option for a farm, which replicates nothing');
-  if (volumeSize !== undefined && volumes.length === 0)
-    throw wrongValue('--volume-size', 'possible without --volume');
   if (volumeSize !== undefined && parseVolumeSize(volumeSize) === null)
     throw wrongValue(volumeSize, 'a size from 64M to 16000G, such as 20G');
   const units = wordsIn(order.units);
@@ -151,7 +149,9 @@ export async function existingPlan(
   const xml = (await agent.storedConfig(module)).inForce ?? '';
   const isAsOrdered = (dir: string) => (one: Volume) =>
     one.dir === meantBy(dir) && (parseVolumeSize(order.volumeSize ?? '') ?? 0) <= one.bytes;
+  const volumes = order.volumes?.length ? order.volumes : installed.volumes.map(({ dir }) => dir);
   const isSame =
+    (order.volumeSize === undefined || volumes.length > 0) &&
     withArrival(xml, order.arrival) === xml &&
     (order.check === undefined || commandScript(order.check) === script) &&
     (order.health === undefined || parseHealth(order.health)?.path === readyPath) &&
@@ -161,7 +161,7 @@ export async function existingPlan(
     (order.preset === undefined || order.preset === (record.plan.preset ?? 'none')) &&
     order.units.every((unit) => hasUnit(record, unit)) &&
     dirs.every((dir) => isWithin(dir, installed.dirs)) &&
-    (order.volumes ?? []).every((dir) => installed.volumes.some(isAsOrdered(dir))) &&
+    volumes.every((dir) => installed.volumes.some(isAsOrdered(dir))) &&
     isSameSet(order.vips, installed.vips) &&
     isSameSet(order.servers ?? servers, servers) &&
     (order.module ?? module) === module &&
@@ -177,7 +177,8 @@ function readyOf(
   given: number | undefined,
 ): Ready | null {
   const named = app.ports.filter(({ port }) => port === given);
-  const choice = named.length > 0 ? named : served.filter(isFixed);
+  const lasting = app.presets.some((one) => one.portsChange) ? [] : served.filter(isFixed);
+  const choice = named.length > 0 ? named : lasting;
   const found = choice.find(({ protocol }) => protocol === 'tcp') ?? choice[0];
   if (found === undefined) return null;
   const { port, protocol } = found;
@@ -469,10 +470,18 @@ export async function surveyAll(
 /** The sizes of an application's volumes follow from the survey. */
 async function surveyNew(team: Team, order: ProtectOrder, outline: Design) {
   const { app: found, servers } = outline;
-  const wanted = unique((order.volumes ?? []).map(meantBy));
+  const wanted = unique([...(found.volumes ?? []), ...(order.volumes ?? []).map(meantBy)]);
+  if (order.volumeSize !== undefined && wanted.length === 0)
+    throw wrongValue('--volume-size', 'possible without --volume');
   const volumes = placeVolumes(wanted, found.directories, team.agent.node);
   const surveyed = await surveyAll(team, found, servers.slice(1), mainPortOf(outline), volumes);
-  const directories = withVolumes(found.directories, volumes, surveyed.here.places, order);
+  const directories = withVolumes(
+    found.directories,
+    volumes,
+    surveyed.here.places,
+    order,
+    found.volumes,
+  );
   // `strict` would only slow a volume down.
   const ack = volumes.length > 0 && volumes.length === directories.length ? 'fsync' : found.ack;
   const app: Application = { ...found, directories, ack };

@@ -126,17 +126,22 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
   const contents = await Promise.all(measured.map((dir) => contentsOf(dir)));
   const bytesIn = (dir: string): number =>
     contents.reduce((sum, { path, bytes }) => sum + (isWithin(path, [dir]) ? bytes : 0), 0);
+  const findings = await askPresets(order);
+  const ofPresets = findings.flatMap(({ volumes = [] }) => volumes);
+  // The numbers in a container's files do not mean the accounts of its server.
+  const owned = contents.filter(({ path }) => !ofPresets.includes(path));
   const owners = order.owners ?? {
-    user: unique(contents.flatMap(({ users }) => users)),
-    group: unique(contents.flatMap(({ groups }) => groups)),
+    user: unique(owned.flatMap(({ users }) => users)),
+    group: unique(owned.flatMap(({ groups }) => groups)),
   };
   const { names, traits, lacks } = await inspectUnits(order.units, dirs, key);
   const files = order.compared.flatMap(
     (path) => traitsOfPath(path, path, [...order.ignored, ...dirs], key) ?? [],
   );
-  const findings = await askPresets(order);
   const volumes = await Promise.all(
-    (order.volumes ?? []).map((one) => surveyVolume(one, order.owners === null)),
+    (order.volumes ?? []).map((one) =>
+      surveyVolume(one, order.owners === null, ofPresets.includes(one.dir)),
+    ),
   );
   return {
     // A server before 0.3.0 omits them.

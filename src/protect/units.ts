@@ -1,5 +1,4 @@
 /** Finds the systemd units that must move together with those that an operator has named. */
-import { isEngine } from '../agent/observation/rules.ts';
 import { chooseService } from '../agent/watch/choose-service.ts';
 import type { RunningService } from '../contract/agent.ts';
 import { ofServer } from '../contract/protect.ts';
@@ -30,13 +29,12 @@ export async function findUnit(name: string, services: readonly RunningService[]
 
 /**
  * Adds the active units that start one of these, or that systemd stops together with it, in the order in which they
- * can start. Throws HF-PROTECT-003, -044.
+ * can start. Throws HF-PROTECT-003.
  */
 export async function withRelatives(named: readonly Unit[]): Promise<Unit[]> {
   const found = new Map(named.map((unit) => [unit.id, unit]));
   for (const unit of found.values()) {
     if (ofServer.test(unit.id)) throw new HoldfastError('HF-PROTECT-003', { unit: unit.id });
-    if (isEngine(unit.id)) throw new HoldfastError('HF-PROTECT-044', { unit: unit.id });
     // A socket may have a service for each connection.
     if (isTrigger(unit)) continue;
     const parts = isUmbrella(unit) ? [] : unit.words('ConsistsOf');

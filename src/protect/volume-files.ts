@@ -10,9 +10,12 @@ import type { ModuleConfig } from '../config/model.ts';
 import { type Volume, volumesOf } from '../config/volumes.ts';
 import type { VolumeStatus } from '../contract/agent.ts';
 import type { PlannedDirectory, ProtectPlan } from '../contract/protect.ts';
+import { HoldfastError } from '../errors.ts';
 import { draftName, imageName, onVolume } from '../native/volume.ts';
 import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
+import { readMounts } from '../system/mounts.ts';
 import { inFolder, makeFolders, removeTree } from '../system/safe-path.ts';
+import { isWithin } from '../system/within.ts';
 import { run } from './commands.ts';
 import { onEntries, quarantineName, setAside, unmark } from './set-aside.ts';
 
@@ -67,6 +70,14 @@ export async function beginCopy(volume: Volume, signal: AbortSignal): Promise<vo
   makeFolders(originalOf(volume.store), 0o700);
   const script = `${rsync} plain/ volume/ || [ $? = ${vanished} ]`;
   await onVolume('copy', volume, ['sh', '-c', script], signal);
+}
+
+/** Throws HF-VOLUME-003 if the stopped application has left a mount in the directory, whose files would not be copied. */
+export function refuseMounts(dir: string, node: string): void {
+  const left = readMounts().find(({ point }) => isWithin(point, [dir]))?.point;
+  if (left === undefined) return;
+  const problem = `the volume would hide the mount at ${left}`;
+  throw new HoldfastError('HF-VOLUME-003', { dir, node, problem, remedy: 'Unmount that.' });
 }
 
 /** Copies the rest once the application has stopped, and empties the directory. */

@@ -1,6 +1,6 @@
 /** Chooses where the images of new volumes lie and how large they are, and finds what stands in their way. */
 import { existsSync, statfsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import * as z from 'zod';
 import { isWithin, readMounts } from '../agent/inspection/places.ts';
 import { bytesText, formatSize, parseSize } from '../config/values.ts';
@@ -10,6 +10,7 @@ import { mountAt } from '../core/checks/filesystem.ts';
 import { checkFileSystem } from '../doctor/platform.ts';
 import { HoldfastError } from '../errors.ts';
 import { draftName, imageName, type VolumePlace } from '../native/volume.ts';
+import { readFstab } from '../system/mounts.ts';
 import { isRootOnly } from '../system/safe-path.ts';
 import { shell } from './commands.ts';
 import { originalOf } from './volume-files.ts';
@@ -64,8 +65,22 @@ export function placeVolumes(
 const existingAbove = (path: string): string =>
   existsSync(path) ? path : existingAbove(dirname(path));
 
-/** Looks at this server. `hasData` is true on the one whose files are copied. */
-export async function surveyVolume(place: VolumePlace, hasData: boolean): Promise<VolumeSurvey> {
+/** An engine of containers mounts its directory on itself, and further file systems deep within it. */
+function isOfEngine(point: string, dir: string): boolean {
+  if (readFstab().some((one) => one.point === point)) return false;
+  if (point !== dir) return relative(dir, point).includes('/');
+  return statSync(dir).dev === statSync(dirname(dir)).dev;
+}
+
+/**
+ * Looks at this server. `hasData` is true on the one whose files are copied, and `isOfPreset` if the directory can only
+ * be a volume.
+ */
+export async function surveyVolume(
+  place: VolumePlace,
+  hasData: boolean,
+  isOfPreset = false,
+): Promise<VolumeSurvey> {
   const { dir, store } = place;
   const above = existingAbove(store);
   const problems: Problem[] = [];
@@ -74,18 +89,20 @@ export async function surveyVolume(place: VolumePlace, hasData: boolean): Promis
     if (!(await shell(`command -v ${program}`, [])).ok)
       add(`${program} is not installed`, `Run \`apt-get install ${name}\` there.`);
   }
+  const orDir = isOfPreset ? '' : ', or use --dir instead';
   if (!existsSync('/dev/loop-control'))
-    add('it has no loop devices', 'Run `modprobe loop` there, or use --dir instead.');
-  if (readMounts().some(({ point }) => point === dir)) {
-    const remedy = `Use --dir instead. Or mount that disk elsewhere, such as at /data, and keep the files in a folder on it.`;
+    add('it has no loop devices', `Run \`modprobe loop\` there${orDir}.`);
+  const points = readMounts()
+    .map(({ point }) => point)
+    .filter((point) => isWithin(point, [dir]) && !(isOfPreset && isOfEngine(point, dir)));
+  if (points.includes(dir)) {
+    const remedy = `Mount that disk elsewhere, such as at /data, and keep the files in a folder on it${orDir}.`;
     add('a disk is mounted there, which the volume would cover', remedy);
   }
-  for (const { point } of readMounts()
-    .filter((one) => one.point.startsWith(`${dir}/`))
-    .slice(0, 1))
+  for (const point of points.filter((one) => one !== dir).slice(0, 1))
     add(`the volume would hide the mount at ${point}`, 'Unmount that, or name another directory.');
   if (!isRootOnly(above)) {
-    const remedy = `Give ${above} and the folders above it to root, or use --dir instead.`;
+    const remedy = `Give ${above} and the folders above it to root${orDir}.`;
     add(`a user other than root could change its image in ${store}`, remedy);
   }
   const { level, text, remedy } = await checkFileSystem(above, 'critical', []);
@@ -97,16 +114,21 @@ export async function surveyVolume(place: VolumePlace, hasData: boolean): Promis
   return { ...place, problems, device: statSync(above).dev, freeBytes: bavail * bsize };
 }
 
-/** Gives each volume the ordered size, or room for twice its files. `used` has the size of each directory. */
+/**
+ * Gives each volume the ordered size, or room for twice its files. `used` has the size of each directory. Those
+ * `ofPresets` get more, because a single image of a container may need gigabytes.
+ */
 export function withVolumes<Directory extends PlannedDirectory>(
   directories: readonly Directory[],
   places: readonly VolumePlace[],
   used: readonly { readonly bytes: number }[],
   { volumeSize }: ProtectOrder,
+  ofPresets: readonly string[] = [],
 ): Directory[] {
   return directories.map((one, at) => {
     const store = places.find(({ dir }) => dir === one.path)?.store;
-    const usual = (Math.floor((2 * (used[at]?.bytes ?? 0)) / gib) + 1) * gib;
+    const spare = ofPresets.includes(one.path) ? 10 : 1;
+    const usual = (Math.floor((2 * (used[at]?.bytes ?? 0)) / gib) + spare) * gib;
     const bytes = parseVolumeSize(volumeSize ?? '') ?? usual;
     return store === undefined ? one : { ...one, volume: { store, bytes } };
   });

@@ -2,6 +2,7 @@
  * Makes the root directories of the servers on which the packages are tested, from the apt sources of this machine.
  * `bare` is the smallest Debian 12 that boots with systemd; `applications` also has nginx, PostgreSQL and needrestart.
  * `trixie` is the smallest Debian 13 with nginx; `trixie-applications` also has those of all presets.
+ * `bookworm-docker` and `trixie-docker` have Docker, and the programs from which the tests make images.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -71,20 +72,32 @@ rm "$applications/etc/apt/apt.conf.d/99needrestart"
 rm "$bare/etc/dpkg/dpkg.cfg.d/unsafe" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
 `;
 
-const trixieApplications = `${prelude}${chrootFunctions}
-applications=$1/trixie-applications
-rm -rf "$applications"
-cp -a "$1/trixie" "$applications"
-echo force-unsafe-io > "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
-apt=$applications/tmp/apt
-mkdir -p "$apt/partial"
-echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(mirror) trixie main" > "$apt.list"
-set -- -o "Dir::Etc::SourceList=$apt.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$apt"
-apt-get update -qq "$@" -o APT::Sandbox::User=root -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=
-add_packages "$applications" "$@" apache2 busybox-static conntrackd dovecot-imapd frr haproxy libbpf1 \\
-  mariadb-server mosquitto mosquitto-clients nfs-kernel-server nftables podman postfix postgresql \\
+/** Defines `derive SUITE ORIGINAL FOLDER PACKAGE…`, which makes a copy of a root directory with further packages. */
+const derive = `${prelude}${chrootFunctions}
+derive() (
+  suite=$1 original=$2 copy=$3 apt=$3/tmp/apt; shift 3
+  rm -rf "$copy"
+  cp -a "$original" "$copy"
+  echo force-unsafe-io > "$copy/etc/dpkg/dpkg.cfg.d/unsafe"
+  mkdir -p "$apt/partial"
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(mirror) $suite main" > "$apt.list"
+  sources="-o Dir::Etc::SourceList=$apt.list -o Dir::Etc::SourceParts=- -o Dir::State::Lists=$apt"
+  apt-get update -qq $sources -o APT::Sandbox::User=root -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=
+  add_packages "$copy" $sources "$@"
+  rm -r "$apt" "$apt.list" "$copy/etc/dpkg/dpkg.cfg.d/unsafe"
+)
+`;
+
+const trixieApplications = `${derive}
+derive trixie "$1/trixie" "$1/trixie-applications" apache2 busybox-static conntrackd dovecot-imapd frr haproxy \\
+  libbpf1 mariadb-server mosquitto mosquitto-clients nfs-kernel-server nftables podman postfix postgresql \\
   redis-server samba smbclient valkey-server
-rm -r "$apt" "$apt.list" "$applications/etc/dpkg/dpkg.cfg.d/unsafe"
+`;
+
+const docker = `${derive}
+both='busybox-static docker-compose docker.io e2fsprogs libbpf1 nftables postgresql restic rsync'
+derive bookworm "$1/bare" "$1/bookworm-docker" $both
+derive trixie "$1/trixie" "$1/trixie-docker" $both docker-cli
 `;
 
 export const rootsFolder = resolve(
@@ -120,4 +133,10 @@ export const trixieRoot = () => makeOnce('Debian 13', trixie, 'made-trixie');
 export function trixieApplicationsRoot() {
   trixieRoot();
   makeOnce("Debian 13's applications", trixieApplications, 'made-trixie-applications');
+}
+
+export function dockerRoots() {
+  debianRoots();
+  trixieRoot();
+  makeOnce('Docker', docker, 'made-docker');
 }

@@ -57,6 +57,7 @@ export const releases = ['firstVersion', 'secondVersion', 'thirdVersion', 'fourt
 export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${name}\\(`));
 export const needsFirstVersion = needsRelease('firstVersion');
 export const needsTrixieApplications = (file) => mentions(file, /\/trixie-host\.ts'/);
+export const needsDocker = (file) => mentions(file, /\/docker-world\.ts'/);
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 
@@ -72,7 +73,8 @@ export function shares() {
     .slice(1)
     .map((name) => testFiles(['package']).filter(needsRelease(name)));
   const presets = testFiles(['package']).filter(needsTrixieApplications);
-  const apart = [...library, ...updates.flat(), ...presets];
+  const docker = testFiles(['package']).filter(needsDocker);
+  const apart = [...library, ...updates.flat(), ...presets, ...docker];
   const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
@@ -84,6 +86,7 @@ export function shares() {
     ['test-package.mjs', 'lintian', 'reproducible'],
     ['test-package.mjs', ...library],
     ['test-package.mjs', ...presets],
+    ['test-package.mjs', ...docker],
     ...updates.map((files) => ['test-package.mjs', ...files]),
   ];
 }

@@ -1,7 +1,7 @@
 /** Finds the other services of this server that an application uses. */
 import { statSync } from 'node:fs';
 import { answerOf } from '../../system/answer.ts';
-import { isNameService } from '../observation/rules.ts';
+import { isEngine, isNameService } from '../observation/rules.ts';
 import { type Listener, readListeners } from './listeners.ts';
 import { leadsTo, orNull } from './places.ts';
 import { textsOf } from './samples.ts';
@@ -52,8 +52,11 @@ export async function backendsOf({ units, users, pids, configuration, settled }:
   const used = [...upstreams, ...(await connectionsOf(pids))].filter(
     (place) => !portsOfServer.includes(place),
   );
+  // Docker's containerd only runs what Docker has stored.
+  const isOwn = (unit: string): boolean =>
+    units.includes(unit) || (isEngine(unit) && units.some(isEngine));
   const others = (used.length === 0 ? [] : await readListeners()).filter(
-    (one) => !units.includes(one.unit) && !isNameService(one.unit) && used.includes(placeOf(one)),
+    (one) => !isOwn(one.unit) && !isNameService(one.unit) && used.includes(placeOf(one)),
   );
   if (others.length === 0) return [];
   const args = ['passwd', '--', ...users];

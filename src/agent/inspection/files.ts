@@ -89,7 +89,8 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const pids = groups.flatMap((file) => textOf(file).match(/\d+/g) ?? []);
   const configuration = observed ? keptEqualBy(order, observed.learned).paths : order.compared;
   const attached = await inspectAttachments({ ...app, dirs, configuration, pids });
-  const usage = observed && usageOf({ ...observed, expected: attached.inputs }, writes);
+  const expected = [...attached.inputs, ...(observed?.expected ?? [])];
+  const usage = observed && usageOf({ ...observed, expected }, writes);
   const equal = usage && keptEqualBy(order, usage.learned);
   const shortages = [...dirs, ...(order.stores ?? []), order.state].flatMap((dir) =>
     shortagesAt(dir, mounts, order),
@@ -188,8 +189,9 @@ function mountsInside(scope: Scope, mounts: readonly Mount[]): readonly RiskFind
     ({ point, type, isWritable }) =>
       isWritable &&
       isWithin(dirname(point), scope.dirs) &&
-      // An overlay, as of a container, stores its files in another directory.
+      // A container's overlay stores its files in another directory, and its shared memory ends with it.
       type !== 'overlay' &&
+      !/\/containers\/\w{64}\/mounts\/shm$/.test(point) &&
       !needsNoCopy(type) &&
       !isLeftOut(scope, point),
   );

@@ -35,9 +35,11 @@ const profiles = '/sys/kernel/security/apparmor/policy/profiles';
 const namesIn = (folder: string): string[] => orNull(() => readdirSync(folder)) ?? [];
 const digestOf = (key: string, text: string): string => checksumOf(key, text).slice(-12);
 
-/** Returns the program that manages the containers which the commands run, or null. */
+/** Returns the program that manages the containers which the commands run, unless that moves with them. */
 export const engineOf = (commands: string): string | null =>
-  /[\s/](docker|podman)(?:-compose)?\s/.exec(commands)?.[1] ?? null;
+  /\/dockerd\s/.test(commands)
+    ? null
+    : (/[\s/](docker|podman)(?:-compose)?\s/.exec(commands)?.[1] ?? null);
 
 /** Any other key that the application reads is kept equal. */
 function hostKeys({ used, key, isServing }: Workload): Stock[] {

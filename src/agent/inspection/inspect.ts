@@ -24,6 +24,7 @@ import { ineffectiveTracks } from '../float/trial.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { coverageOf, doubtAbout, findingsOf } from '../observation/findings.ts';
+import { outermostOf } from '../observation/learned.ts';
 import { isObserved } from '../observation/recorder.ts';
 import type { Observation } from '../observation/service.ts';
 import type { Providers } from '../provider/service.ts';
@@ -65,6 +66,8 @@ interface Memory {
   logins: readonly Stock[];
   /** Where the application has last said that it keeps data. One that is stopped may not say it. */
   data: readonly string[];
+  /** What its script has last named as its configuration. */
+  named: readonly string[];
   watch?: AbortController;
   /** What the last search of the whole directories has found, and when the next one may begin. */
   deepLinks: readonly string[];
@@ -111,15 +114,17 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
     scriptTraits: [],
     logins: [],
     data: [],
+    named: [],
     deepLinks: [],
     searchAtMs: 0,
   };
-  const memory = memories.get(hosted) ?? blank;
+  const memory: Memory = memories.get(hosted) ?? blank;
   memories.set(hosted, memory);
   const key = createHmac('sha256', ports.secret).update('inspection').digest('hex');
   const wallMs = Date.now();
   return untilTransition(ports, module, async (signal) => {
     const look = { ports, hosted, memory, role, key, signal };
+    const { named } = memory;
     const parts = await Promise.all([
       askScript(look),
       lookAtFiles(look),
@@ -130,6 +135,8 @@ async function inspectIfSteady(ports: InspectionPorts, module: string): Promise<
       lookAtTracks(look),
       askProvider(look),
     ]);
+    if (isObserved(hosted.config) && memory.named.some((path) => !named.includes(path)))
+      parts[1] = await lookAtFiles(look);
     if (signal.aborted) return null;
     const { scope, packages, coverage, kept, inForce } = parts[1];
     const traits = new Map(parts.flatMap((part) => part.traits).map((one) => [one.name, one]));
@@ -176,6 +183,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
   const { findings, traits } = judgePrerequisites(said, role, vars, key);
   if (said.hasFailed !== true) memory.scriptTraits = traits;
   if (said.data !== undefined || role !== 'serving') memory.data = said.data ?? [];
+  if (role === 'serving') memory.named = said.compared ?? [];
   // What an application has not synced waits in the cache of a volume, whatever `ack` says.
   const isStrict = hosted.config.rfs?.ack === 'strict' && volumesOf(hosted.config).length === 0;
   const unsynced = (isStrict ? [] : (said.unsynced ?? [])).map((text) => ({
@@ -183,7 +191,7 @@ async function askScript({ ports, hosted, memory, role, key, signal }: Look): Pr
     blocksSwap: false,
   }));
   return {
-    findings: [...findings, ...unsynced, ...strayData(ports, hosted, memory.data)],
+    findings: [...findings, ...unsynced, ...strayData(ports, hosted, memory.data, said.uses)],
     ...(said.hasFailed !== true && { stocks: said.stocks ?? [] }),
     traits: [...memory.scriptTraits, ...traits],
     isPartial: said.hasFailed,
@@ -201,18 +209,28 @@ function blindSpots({ hosted, memory, role }: Look, { isUnseen }: Part) {
   return isBlind ? [{ reason: reason('HF-RISK-145'), blocksSwap: false }] : [];
 }
 
-/** Returns a finding for each of a mirror's data directories that the other server would not have. */
-function strayData(ports: InspectionPorts, hosted: Hosted, paths: readonly string[]) {
+/** Returns a finding for each directory of a mirror that the other server would not have. Only `data` keeps it from taking over. */
+function strayData(
+  ports: InspectionPorts,
+  hosted: Hosted,
+  data: readonly string[],
+  uses: readonly string[] = [],
+) {
   const { service, inspect } = hosted.config;
-  if (service.mode !== 'mirror' || paths.length === 0) return [];
+  if (service.mode !== 'mirror' || data.length + uses.length === 0) return [];
   const covered = [
     ...[...ports.modules()].flatMap(([, one]) => dirsOf(one)),
     ...(inspect?.ignored ?? []),
   ];
   const mounts = readMounts();
-  return [...new Set(paths)]
-    .filter((path) => !isWithin(path, covered) && !needsNoCopy(typeAt(mounts, path)))
-    .map((path) => ({ reason: reason('HF-RISK-073', { path }), blocksSwap: true }));
+  const isStray = (path: string): boolean =>
+    !isWithin(path, covered) && !needsNoCopy(typeAt(mounts, path));
+  const lost = data.filter(isStray);
+  // One command is enough for a project and the data in its folder.
+  return outermostOf([...lost, ...uses.filter(isStray)]).map((path) => {
+    const blocksSwap = lost.some((one) => isWithin(one, [path]));
+    return { reason: reason(blocksSwap ? 'HF-RISK-073' : 'HF-RISK-075', { path }), blocksSwap };
+  });
 }
 
 async function lookAtFiles(look: Look): Promise<Part> {
@@ -223,7 +241,7 @@ async function lookAtFiles(look: Look): Promise<Part> {
   const others = [...ports.modules()].flatMap(([, one]) => (one === hosted ? [] : dirsOf(one)));
   const prepared = isObserved(config) ? await ports.observation?.prepare(hosted) : undefined;
   const order = {
-    observed: prepared?.order,
+    observed: prepared && { ...prepared.order, expected: memory.named },
     ...{ module, role, key, root, log, state },
     dirs: dirsOf(hosted),
     stores: volumesOf(config).map(({ store }) => store),

@@ -3,7 +3,8 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { hostSystemd, whyNoSystemd } from '../../checkers/systemctl.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
-import { orNull } from '../inspection/places.ts';
+import { packageBase, packageRoot } from '../../system/version.ts';
+import { isWithin, orNull } from '../inspection/places.ts';
 
 export const hasSystemd = (): boolean => whyNoSystemd(hostSystemd) === null;
 
@@ -30,7 +31,10 @@ function filesOf({ id, field, words }: Unit): string[] {
     ...overridesOf(id),
     // A drop-in for all services belongs to the server.
     ...pathsIn(words(...definitions)).filter((path) => !/\/system\/\w+\.d\//.test(path)),
-    ...pathsIn(programs.flatMap((word) => /^path=(.*)/.exec(word)?.[1] ?? [])),
+    // A preset's script belongs to each server's own version of Holdfast.
+    ...pathsIn(programs.flatMap((word) => /^path=(.*)/.exec(word)?.[1] ?? [])).filter(
+      (path) => !isWithin(path, [packageBase ?? packageRoot]),
+    ),
   ];
 }
 

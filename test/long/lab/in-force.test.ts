@@ -148,12 +148,12 @@ describe('what the verdict rests on', { skip: lacksForSystemd('podman', 'busybox
     await holdfast('unprotect zone');
   });
 
-  test('Docker and enforcing SELinux are refused before anything is restarted', async () => {
+  test('Docker without its preset and enforcing SELinux are refused before anything is restarted', async () => {
     await world.webServer('docker', 8007);
     await world.webServer('plain', 8008);
     const pids = () => sh(world.primary, 'systemctl show -p MainPID docker plain');
     const former = await pids();
-    assert.match(await world.protect('docker', 7), /HF-PROTECT-044/);
+    assert.match(await world.protect('docker --preset none', 7), /HF-PROTECT-044/);
     await sh(world.primary, 'mkdir -p /var/lib/docker');
     assert.match(await world.protect('plain --dir /var/lib/docker', 7), /HF-PROTECT-007/);
     // This machine's kernel may lack SELinux, so its switch is shown in a file system of its own.

@@ -7,11 +7,13 @@ import { readPresets, shippedPresets } from '../../../src/presets/catalogue.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import { moduleRows, presetRows } from '../../support/lab/contract/rows.ts';
 
-test('every preset has a row, or a test on virtual servers', async () => {
+test('every preset has a row, or a test on servers of its own', async () => {
   const presets = await readPresets(null, [shippedPresets]);
   const tested = [
     ...Object.keys(presetRows),
-    ...readdirSync(join(packageRoot, 'test/vm')).map((file) => file.replace('.test.ts', '')),
+    ...['test/vm', 'test/package']
+      .flatMap((folder) => readdirSync(join(packageRoot, folder)))
+      .map((file) => file.replace('.test.ts', '')),
   ];
   assert.deepEqual(
     presets.map(({ name }) => name).filter((name) => !tested.includes(name)),

@@ -1,0 +1,4 @@
+/** The preset for Docker on Debian 13. */
+import { testDocker } from './docker-steps.ts';
+
+testDocker('trixie');
