@@ -276,7 +276,9 @@ void FileServer::finish(const Call& call, Lsn lsn, Reply reply, Intent* intent) 
 void FileServer::acknowledge(const Call& call, Lsn lsn, Reply reply, Intent* intent) {
   const size_t bytes = call.size + change_overhead;
   const bool is_delayed = lsn != 0 && !throttle.admits(bytes);
-  const bool is_strict = lsn != 0 && log.strict();
+  // What an application has not synced waits in a volume's cache, so a receipt would gain nothing.
+  const bool is_store = (options.reserved >> call.session->volume() & 1) != 0;
+  const bool is_strict = lsn != 0 && log.strict() && !is_store;
   if (is_delayed || is_strict) {
     Waiting* kept = requests.wait(Waiting::receipt, call.session->volume(), call.head.unique, lsn,
                                   0, reply.data, reply.size);
