@@ -10,6 +10,7 @@ import { eventually, skip } from '../../support/lab/support.ts';
 import {
   assertConfirmed,
   assertSound,
+  engineKiller,
   image,
   roles,
   sh,
@@ -52,7 +53,7 @@ describe('faults of a volume', { skip, timeout: 600_000 + pulls * 60_000 }, () =
   test('after the death of the whole engine, the service returns with every confirmed file', async () => {
     const [primary] = await roles(pair);
     const writer = await syncfsWriter(pair, primary, 'dead');
-    await sh(primary, 'pkill -STOP holdfast-repl; pkill -KILL holdfast-repl');
+    await sh(primary, await engineKiller(pair, primary));
     await delay(3000);
     await assertRecovers('dead', writer.last());
   });

@@ -36,6 +36,12 @@ export async function swap(pair: Pair): Promise<[Host, Host]> {
   return roles(pair);
 }
 
+/** Returns a script that kills both processes of a server's engine. Each would restart the other, so they are stopped first. */
+export async function engineKiller(pair: Pair, host: Host): Promise<string> {
+  const { worker, holder } = (await pair.status(host)).replica?.engine ?? {};
+  return `kill -STOP ${worker} ${holder}; kill -KILL ${worker} ${holder}`;
+}
+
 /** Creates numbered files by renaming, and reports each after `syncfs` alone, which a directory cannot honour. */
 export async function syncfsWriter(pair: Pair, host: Host, folder: string): Promise<Writer> {
   const script = `mkdir ${volume}/${folder} && cd ${volume}/${folder} || exit
