@@ -93,3 +93,33 @@ export function watchVolume(dir: string, news: VolumeNews): () => void {
     for (const stream of child.stdio) stream?.destroy();
   };
 }
+
+export interface Keeper {
+  readonly pid: number | undefined;
+  /** Resolves with null when it has the connections, or with the reason why it has not. */
+  readonly began: Promise<string | null>;
+  /** Leaves it to the next agent. */
+  readonly abandon: () => void;
+}
+
+/**
+ * Starts a process that keeps the FUSE connections of an engine's worker open until it is killed, or for five minutes
+ * after this process. `mark` is an argument by which it can be found.
+ */
+export function keepConnections(worker: number, mark: string, ended: () => void): Keeper {
+  const args = ['--volume', `keep worker=${worker}`, mark];
+  const child = start(replicaProgram, args, { ...surroundings, detached: true });
+  let said = '';
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => (said += text));
+  const began = new Promise<string | null>((resolve) => {
+    child.stdout?.once('data', () => resolve(null));
+    child.on('error', ({ message }) => resolve(message));
+    child.on('close', () => resolve(reasonIn(said) || 'it was killed'));
+  });
+  child.on('error', ended).on('close', ended);
+  const abandon = (): void => {
+    child.unref();
+    for (const stream of child.stdio) stream?.destroy();
+  };
+  return { pid: child.pid, began, abandon };
+}

@@ -65,15 +65,15 @@ Fd open_overlay(const Fd& original);
 /**
  * Runs `holdfast-replica --volume LINE [PROGRAM ARGUMENT…]`. The line has the form of a request:
  *
- *   prepare store= dir=             creates both folders, and refuses what would be bypassed or
- * hidden mount store= dir= bytes=        mounts the image, after creating it if there is none
+ *   prepare store= dir=             creates both folders, or refuses to bypass or hide files
+ *   mount store= dir= bytes=        mounts the image, after creating it if there is none
  *   unmount dir= state= index=      removes that mount, and leaves the guard with this index
  *   guard store= dir= state= index= only raises that guard, if there is an image
  *   watch dir=                      flushes every second, and prints the space, until stdin ends
+ *   keep worker=                    holds that process's FUSE connections, even after stdin ends
  *   grow store= dir= bytes=         reserves all blocks, and enlarges the mounted file system
  *   show store=… dir=…              runs the program with the images of a view mounted read-only
- *   copy store= dir= [bytes=]       runs the program with `dir` at ./plain and the image at
- * ./volume
+ *   copy store= dir= [bytes=]       runs the program with `dir` at ./plain, the image at ./volume
  */
 int run_command(const char* line, char** program);
 

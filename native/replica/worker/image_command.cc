@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 // Before glibc 2.36, this header compiles only after sys/mount.h.
@@ -28,6 +29,7 @@
 #include "replica/files/tree.h"
 #include "replica/worker/control.h"
 #include "replica/worker/guard.h"
+#include "replica/worker/holder.h"
 #include "replica/worker/image.h"
 #include "replica/worker/mounts.h"
 
@@ -38,6 +40,8 @@ constexpr uint64_t mib = 1 << 20;
 constexpr uint32_t loop_major = 7;
 constexpr unsigned long ext4_resize = _IOW('f', 16, uint64_t);
 constexpr int flush_ms = 1000;
+/** How long a keeper waits for the next agent to replace it. */
+constexpr unsigned linger_s = 300;
 /** A process that has just been killed keeps its mounts for a moment. */
 constexpr int busy_ms = 1000, busy_pause_ms = 10;
 /** What an image must leave free beneath it, for the engine and for everything else. */
@@ -282,6 +286,31 @@ void watch(const std::string& dir) {
   }
 }
 
+/**
+ * The kernel aborts a FUSE connection when its last descriptor is closed, and `sync` then returns
+ * without an error. With these copies, it waits even if the whole engine has died.
+ */
+void keep(const std::string& worker) {
+  const Result<Fd> process = open_pidfd(atoi(worker.c_str()));
+  errno = process.error;
+  require(process.ok(), "the engine's worker");
+  std::vector<Fd> kept;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at("/proc/" + worker + "/fd", error), end; at != end;
+       at.increment(error)) {
+    if (std::filesystem::read_symlink(*at, error) != "/dev/fuse") continue;
+    const int number = atoi(at->path().filename().c_str());
+    kept.emplace_back(int(syscall(SYS_pidfd_getfd, process.value.get(), number, 0)));
+    require(kept.back().valid() || errno == EBADF, "pidfd_getfd");
+  }
+  pollfd ended{process.value.get(), POLLIN, 0};
+  if (kept.empty() || poll(&ended, 1, 0) != 0) give_up("the engine's worker serves nothing");
+  signal(SIGPIPE, SIG_IGN);
+  dprintf(STDOUT_FILENO, "kept\n");
+  (void)getchar();
+  sleep(linger_s);
+}
+
 void grow(const Volume& volume) {
   const auto found = volume_at(volume.dir);
   const Fd file = open_file(volume.image(), O_RDWR);
@@ -390,6 +419,8 @@ int run_command(const char* line, char** program) {
     guard_existing(request, volume);
   else if (verb == "watch")
     watch(volume.dir);
+  else if (verb == "keep")
+    keep(std::string(request.get("worker")));
   else if (verb == "grow")
     grow(volume);
   else if (verb == "show" && program[0] != nullptr)

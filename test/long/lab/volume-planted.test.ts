@@ -8,6 +8,7 @@ const native = (right: string, wrong: string): Pick<PlantedBug, 'edit' | 'rebuil
   rebuilds: 'holdfast-replica',
 });
 const inPair = (name: string) => ['system/lab/pair-volume', name] as const;
+const onDeath = (name: string) => ['long/lab/volume-dead-engine', name] as const;
 
 const bugs: readonly PlantedBug[] = [
   {
@@ -40,6 +41,24 @@ const bugs: readonly PlantedBug[] = [
     ...native('errno == EAGAIN', 'false'),
     test: inPair('its image is sound'),
     seen: /is mounted, or open for writing/,
+  },
+  {
+    name: 'nothing keeps the connections of a dead engine',
+    ...native('(void)getchar();', 'kept.clear(), (void)getchar();'),
+    test: onDeath('no client gets'),
+    seen: /confirmed files are lost/,
+  },
+  {
+    name: 'the keeper ends with its agent',
+    ...native('sleep(linger_s);', ''),
+    test: onDeath('if the agent dies'),
+    seen: /confirmed files are lost/,
+  },
+  {
+    name: 'the keeper waits for a stop script that waits for it',
+    edit: inPrograms('this.#keeper.letGoSoon()', 'void 0'),
+    test: onDeath('a stop script that waits'),
+    seen: /a new engine/,
   },
   {
     name: 'a new volume hides files',

@@ -116,6 +116,7 @@ export class MirrorEngine {
         isAnswered: this.ready,
         isInSync: this.reported.peerCopy === 'in_sync',
       }),
+      worker: () => (this.connected ? this.reported.worker : undefined),
       lost: (why) => {
         this.#alert('engine', true, why);
         ports.record('alert', why, {});
@@ -217,6 +218,7 @@ export class MirrorEngine {
     this.#replica = this.#newReplica();
     const isThere = await this.#replica.attach();
     if (isThere) this.#holders.watch();
+    else if (role === 'prim') this.volumes.engineGone();
     return isThere;
   }
 
@@ -630,6 +632,7 @@ export class MirrorEngine {
   #onGone(): void {
     this.#alert('engine', true, 'it was stopped because its replication engine has ended');
     this.#verification?.fail('the engine ended');
+    this.volumes.engineGone();
     this.#hooks.gone();
   }
 

@@ -371,21 +371,23 @@ async function killEngine(socket: string): Promise<boolean> {
   }
 }
 
-/** Returns the processes of the engine with this control socket, without zombies. */
-function enginePids(socket: string): readonly number[] {
+/** Returns the processes of the engine's program that have this path as an argument, without zombies. */
+export function enginePids(socket: string): readonly number[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];
     try {
       const program = basename(readlinkSync(`/proc/${name}/exe`));
+      // Reading the arguments of a process that waits for the engine could block.
+      if (!program.startsWith('holdfast-replica')) return [];
       const words = readFileSync(`/proc/${name}/cmdline`, 'utf8').split('\0');
-      return program.startsWith('holdfast-replica') && words.includes(socket) ? [Number(name)] : [];
+      return words.includes(socket) ? [Number(name)] : [];
     } catch {
       return [];
     }
   });
 }
 
-function signalQuietly(pid: number, signal: NodeJS.Signals): void {
+export function signalQuietly(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {

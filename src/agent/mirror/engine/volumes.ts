@@ -15,6 +15,8 @@ import { readMounts } from '../../../system/mounts.ts';
 import { unlessAborted, within } from '../../../system/time-limit.ts';
 import type { StartObstacle } from '../../app/scripts.ts';
 import { engineFolder, guardIndexOf, type MirrorPorts } from '../ports.ts';
+import { controlSocket } from './process.ts';
+import { VolumeKeeper } from './volume-keeper.ts';
 
 /** The alert about space begins below this share of free blocks or inodes, and ends above the second. */
 const lowShare = 0.1;
@@ -25,6 +27,8 @@ const patienceMs = { answered: 15_000, frozen: 2500, all: 300_000 };
 const retryMs = { watch: 1000, grow: 60_000 };
 
 export interface VolumeHooks {
+  /** Returns the process id of the engine's worker, unless it does not answer. */
+  readonly worker: () => number | undefined;
   /** Returns the number of the engine's last change, whether its syncs are answered, and whether the peer is in sync. */
   readonly progress: () => Readonly<{
     last: number | undefined;
@@ -50,6 +54,7 @@ export class MirrorVolumes {
   readonly #config: () => ModuleConfig;
   readonly #ports: MirrorPorts;
   readonly #hooks: VolumeHooks;
+  readonly #keeper: VolumeKeeper;
   readonly #mounted = new Map<string, Mounted>();
   /** Resolves when the last mount or unmount has ended. */
   #done: Promise<unknown> = Promise.resolve();
@@ -60,6 +65,11 @@ export class MirrorVolumes {
     this.#config = config;
     this.#ports = ports;
     this.#hooks = hooks;
+    this.#keeper = new VolumeKeeper({
+      mark: () => `${controlSocket(ports.paths, config().name)}.keeper`,
+      nowMs: ports.nowMs,
+      tell: (text) => this.#tell(text),
+    });
   }
 
   /** Creates the folders while no engine has them. Rejects with HF-VOLUME-001 or -002. */
@@ -78,7 +88,8 @@ export class MirrorVolumes {
       if (term === this.#term) this.#watch(volume.dir);
     };
     try {
-      await unlessAborted(this.#inTurn(volumes, mountOne), signal);
+      const kept = this.#keeper.keep(this.#hooks.worker(), false);
+      await unlessAborted(Promise.all([kept, this.#inTurn(volumes, mountOne)]), signal);
       return null;
     } catch (error) {
       if (!(error instanceof HoldfastError)) return { why: 'it was interrupted', isRefusal: false };
@@ -115,6 +126,7 @@ export class MirrorVolumes {
     const config = this.#config();
     if (volumesOf(config).length === 0) return endRole();
     this.end();
+    this.#keeper.letGo();
     const state = engineFolder(this.#ports.paths, config.name);
     const unmountOne = async ({ dir }: Volume, at: number): Promise<void> => {
       await mkdir(state, { recursive: true, mode: 0o700 });
@@ -132,8 +144,14 @@ export class MirrorVolumes {
     }
   }
 
+  /** Called when the engine is gone. The writes to the volumes go on waiting for a moment. */
+  engineGone(): void {
+    if (volumesOf(this.#config()).length > 0) this.#keeper.letGoSoon();
+  }
+
   /** Gives the volumes their configured sizes. A copy that was `resynchronised` may lack reserved blocks. */
   follow(resynchronised = false): void {
+    if (this.#mounted.size > 0) void this.#keeper.keep(this.#hooks.worker(), true);
     for (const volume of volumesOf(this.#config())) {
       const mounted = this.#mounted.get(volume.dir);
       if (mounted === undefined) continue;
@@ -156,6 +174,7 @@ export class MirrorVolumes {
   /** Stops flushing the volumes, and leaves them mounted. */
   end(): void {
     this.#term += 1;
+    this.#keeper.abandon();
     if (this.#mounted.size === 0) return;
     for (const { unwatch } of this.#mounted.values()) unwatch();
     this.#mounted.clear();
