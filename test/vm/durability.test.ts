@@ -2,6 +2,7 @@
  * Runs generated programs (test/support/durability) on Linux 6.1, and cuts the power of both servers, whose disks forget
  * everything that was not flushed. The programs run for ten minutes in all, or for HOLDFAST_SOAK_MINUTES. The engines
  * run without agents, which would take most of an emulated processor; power-cuts.test.ts covers those.
+ * With HOLDFAST_WORKLOAD=volume, the programs run on a volume.
  */
 import assert from 'node:assert/strict';
 import { basename, join } from 'node:path';
@@ -14,6 +15,7 @@ import { Ground, type Options, tool } from '../support/replica/pair.ts';
 import { Guest, journalFolder, limitMs, until } from './guest.ts';
 
 const minutes = Number(process.env['HOLDFAST_SOAK_MINUTES'] ?? 10);
+const isOnVolume = process.env['HOLDFAST_WORKLOAD'] === 'volume';
 const cuts = 4;
 const control = '/run/engine.sock';
 
@@ -35,18 +37,29 @@ async function rigOf(
 ): Promise<Rig> {
   const both = [primary, secondary];
   const dir = `/srv/${name}`;
+  const files = isOnVolume ? `${dir}-files` : dir;
+  const mount = (guest: Guest) =>
+    guest.sh(`mkdir -p ${files}
+      /opt/holdfast-replica --volume 'mount store=${dir} dir=${files} bytes=${256 << 20}'`);
   const address = `${secondary.host.address(1)}:5600`;
   const open = (guest: Guest, values: Options) =>
     ask(guest, 'open', {
       ...{ set: 'ab'.repeat(16), node: 1 + both.indexOf(guest), dir },
       ...{ state: `/var/lib/holdfast/${name}`, journal: 32 << 20, sendtimeout: limitMs },
+      ...(isOnVolume && { reserved: 1 }),
       ...{ cert: '/opt/cert.pem', key: '/opt/key.pem', ca: '/opt/ca.pem', ...settings, ...values },
     });
   async function surveyAlone(guest: Guest): Promise<string> {
     await guest.boot();
     await launch(guest);
     await open(guest, { role: 'prim', epoch: 2, peer: address });
-    const survey = await guest.sh(`/opt/replica_tool survey ${dir}`);
+    if (isOnVolume) {
+      // Even a mount writes, and would wait for the other server.
+      await ask(guest, 'alone', { epoch: 3 });
+      await mount(guest);
+    }
+    const survey = await guest.sh(`/opt/replica_tool survey ${files}`);
+    if (isOnVolume) await guest.sh(`umount ${files}; e2fsck -fn ${dir}/volume.img`);
     await ask(guest, 'close');
     return survey;
   }
@@ -55,10 +68,12 @@ async function rigOf(
   await open(secondary, { role: 'second', epoch: 1, listen: address });
   await open(primary, { role: 'prim', epoch: 1, peer: address });
   await until('the copy', async () => (await ask(primary, 'status'))['peer_copy'] === 'in_sync');
+  if (isOnVolume) await mount(primary);
   const { worker } = await ask(secondary, 'status');
   const runs = `grep -qv ') T ' /proc/${worker}/task/*/stat`;
   return {
-    application: (await primary.spawn(`/opt/replica_tool steps ${dir}`)).child,
+    application: (await primary.spawn(`/opt/replica_tool steps ${files}`)).child,
+    isOnVolume,
     quietMs: 300,
     hold: () => secondary.sh(`kill -STOP ${worker}; while ${runs}; do :; done`),
     release: () => secondary.sh(`kill -CONT ${worker}`),
