@@ -252,8 +252,8 @@ export class Program {
     let word: number | null = this.#ids.next;
     if (call === 'fallocate') {
       const mode = chance.pick([[], ['FALLOC_FL_ZERO_RANGE'], ['FALLOC_FL_PUNCH_HOLE']]);
-      // On some kernels, even a bare ext4 ignores O_SYNC when it zeroes whole blocks.
-      if (this.#isOnVolume && mode.includes('FALLOC_FL_ZERO_RANGE')) flags.length = 0;
+      // On some kernels, even a bare ext4 ignores O_SYNC when it zeroes or frees whole blocks.
+      if (this.#isOnVolume && mode.length > 0) flags.length = 0;
       flags.push(...mode);
       word = mode.length === 0 ? null : 0;
     }
