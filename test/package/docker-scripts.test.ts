@@ -1,0 +1,39 @@
+/** The scripts of the preset for Docker on one server, which is quick enough for their planted bugs. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { Lab } from '../../src/lab/lab.ts';
+import { packageRoot } from '../../src/system/version.ts';
+import { sh } from '../support/lab/spoiled/world.ts';
+import { lacksForSystemd, type SystemdHost } from '../support/lab/systemd-host.ts';
+import { webImage, withDocker } from './docker-world.ts';
+
+const preset = `${packageRoot}/presets/docker`;
+
+describe('the scripts for Docker', { skip: lacksForSystemd(), timeout: 300_000 }, () => {
+  let host: SystemdHost;
+  const run = (script: string) => sh(host, script);
+  before(async () => {
+    const lab = await Lab.up({ hosts: 1, clientAddresses: 10 });
+    host = await withDocker('bookworm').boot(lab.host('s1'));
+    await run(`mkdir /etc/systemd/system/docker.service.d
+      { sed 's|%HOLDFAST%|${packageRoot}|' ${preset}/unit.conf; echo Restart=no; } >/etc/systemd/system/docker.service.d/test.conf
+      systemctl daemon-reload; systemctl start docker; ${webImage(1)}`);
+  });
+  after(() => host.down());
+
+  test('a stop brings back the containers that ran, and no others', async () => {
+    await run(`for name in busy idle; do docker run -d --name $name --init web sleep 999; done
+      docker stop idle; systemctl restart docker`);
+    assert.equal(await run(`docker ps --format '{{.Names}}'`), 'busy');
+  });
+
+  test('a killed engine leaves no container and no network behind', async () => {
+    await run(`docker network create own; docker run -d --name left --network own --init web sleep 777
+      systemctl kill --signal=KILL docker; systemctl stop docker.socket docker; pgrep -fx 'sleep 777'
+      ${preset}/after_stop; sleep 1`);
+    assert.equal(await sh(host, `pgrep -afx 'sleep 777'`, false), '', 'a container is left');
+    assert.doesNotMatch(await run('ip link'), /br-/, 'a network is left');
+    await run('systemctl start docker');
+    assert.match(await run(`docker ps --format '{{.Names}}'`), /left/);
+  });
+});
