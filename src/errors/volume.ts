@@ -29,4 +29,10 @@ export const volumeErrors = {
     sentence: '{attribute}="{value}" of <volume>: {reason}',
     hint: 'Write the absolute path of the directory, as `realpath` prints it.',
   },
+  'HF-VOLUME-007': {
+    sentence:
+      'the files of {dir} do not fit into a volume of {size}, which holds one file for each 8 KiB at most; give a larger --volume-size',
+    hint: 'Without that option, the volume gets room for twice its files.',
+    http: 409,
+  },
 } as const;

@@ -45,6 +45,27 @@ export function tryReadyScript({ folder }: Preset, subject: Subject): Promise<st
   return tryCheck(file, [file], subject, { cwd: folder, timeout: readyMs });
 }
 
+/** Returns the units for which `is_optional` of a preset succeeds. */
+export async function optionalUnits(
+  presets: readonly Preset[],
+  units: readonly string[],
+): Promise<string[]> {
+  const optional: string[] = [];
+  for (const { folder } of presets.filter(({ scripts }) => 'is_optional' in scripts)) {
+    const file = join(folder, 'is_optional');
+    for (const unit of units) {
+      const why = await tryCheck(
+        file,
+        [file, unit],
+        { units, isServing: true },
+        { cwd: folder, timeout: readyMs },
+      );
+      if (why === null) optional.push(unit);
+    }
+  }
+  return optional;
+}
+
 /** Runs `after_release`, and returns why it fails, or null. */
 export function tryReleaseScript({ folder }: Preset, subject: Subject): Promise<string | null> {
   const file = join(folder, 'after_release');

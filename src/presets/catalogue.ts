@@ -73,7 +73,8 @@ async function textsIn(folder: string): Promise<Map<string, string>> {
       throw new Error(`${name} is not a text in UTF-8 of at most ${bytesMax / 1024} KiB`);
     const text = data.toString();
     texts.set(name, text);
-    if (!['inspect', 'ready', 'after_release', ...hookNames].includes(name)) continue;
+    if (!['inspect', 'ready', 'after_release', 'is_optional', ...hookNames].includes(name))
+      continue;
     if (!/^#![^\r\n]+\n/.test(text))
       throw new Error(`${name} must begin with a line such as #!/bin/sh, without a BOM or CR LF`);
     if ((entry.mode & 0o100) === 0) throw new Error(`${name} is not executable`);

@@ -5,6 +5,7 @@ import { environmentOf, guardOf } from '../agent/jobs/guard.ts';
 import type { Scope } from '../agent/jobs/scope.ts';
 import type { RunningService } from '../contract/agent.ts';
 import { HoldfastError } from '../errors.ts';
+import { optionalUnits } from '../presets/ask.ts';
 import { namesUnit } from '../presets/catalogue.ts';
 import type { PresetFile } from '../presets/preset.ts';
 import { quoted, readUnits, unique } from './commands.ts';
@@ -100,11 +101,12 @@ export async function withAttachments(
   const naming = seeksName ? await namingOf(unknown, services, dirs, ignored) : null;
   const hostName = naming?.obstacle === null ? { name: naming.name, full: naming.full } : null;
   const masks = await bootMasks([...ids, ...added]);
+  const optional = await optionalUnits(app.presets, app.units);
   return {
     ...app,
     units: [...app.units, ...added],
     // A timer that somebody has stopped is no reason to restart the application.
-    onDemand: [...app.onDemand, ...added],
+    onDemand: unique([...app.onDemand, ...added, ...optional]),
     compared: unique([...compared, ...used]),
     attachments: { cronFiles, atBoot, foreign, naming, masks, scope: { ...scope, hostName } },
   };

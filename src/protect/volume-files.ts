@@ -10,7 +10,7 @@ import type { ModuleConfig } from '../config/model.ts';
 import { type Volume, volumesOf } from '../config/volumes.ts';
 import type { VolumeStatus } from '../contract/agent.ts';
 import type { PlannedDirectory, ProtectPlan } from '../contract/protect.ts';
-import { HoldfastError } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { draftName, imageName, onVolume } from '../native/volume.ts';
 import { ifMissing, replaceFile, syncDirectory } from '../system/durable.ts';
 import { readMounts } from '../system/mounts.ts';
@@ -69,7 +69,10 @@ function equalising(from: Side, to: Side, store: string): string[] {
 export async function beginCopy(volume: Volume, signal: AbortSignal): Promise<void> {
   makeFolders(originalOf(volume.store), 0o700);
   const script = `${rsync} plain/ volume/ || [ $? = ${vanished} ]`;
-  await onVolume('copy', volume, ['sh', '-c', script], signal);
+  await onVolume('copy', volume, ['sh', '-c', script], signal).catch((error: unknown) => {
+    if (!/rsync.*No space left/.test(messageOf(error))) throw error;
+    throw new HoldfastError('HF-VOLUME-007', { dir: volume.dir, size: bytesText(volume.bytes) });
+  });
 }
 
 /** Throws HF-VOLUME-003 if the stopped application has left a mount in the directory, whose files would not be copied. */

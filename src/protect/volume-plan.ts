@@ -2,7 +2,7 @@
 import { existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import * as z from 'zod';
-import { isWithin, readMounts } from '../agent/inspection/places.ts';
+import { isWithin, readMounts, replicatedType } from '../agent/inspection/places.ts';
 import { bytesText, formatSize, parseSize } from '../config/values.ts';
 import { defaultStoreOf, storeNameOf, volumeBytes } from '../config/volumes.ts';
 import type { PlannedDirectory, ProtectOrder } from '../contract/protect.ts';
@@ -92,7 +92,12 @@ export async function surveyVolume(
   const orDir = isOfPreset ? '' : ', or use --dir instead';
   if (!existsSync('/dev/loop-control'))
     add('it has no loop devices', `Run \`modprobe loop\` there${orDir}.`);
+  // The plan has a message of its own for a directory of another mirror.
   const points = readMounts()
+    .filter(
+      ({ point }) =>
+        !readMounts().some((one) => one.point === point && one.type === replicatedType),
+    )
     .map(({ point }) => point)
     .filter((point) => isWithin(point, [dir]) && !(isOfPreset && isOfEngine(point, dir)));
   if (points.includes(dir)) {

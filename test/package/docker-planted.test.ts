@@ -10,7 +10,7 @@ const bugs: readonly PlantedBug[] = [
     name: 'a stop forgets which containers ran',
     edit: ['presets/docker/unit.conf', 'ExecStop=', '#'],
     test: inScripts('a stop brings back'),
-    seen: /expected: 'busy'/,
+    seen: /expected: 'busy guest'/,
   },
   {
     name: 'containers go on writing after their engine was killed',

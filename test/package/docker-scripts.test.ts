@@ -15,16 +15,17 @@ describe('the scripts for Docker', { skip: lacksForSystemd(), timeout: 300_000 }
   before(async () => {
     const lab = await Lab.up({ hosts: 1, clientAddresses: 10 });
     host = await withDocker('bookworm').boot(lab.host('s1'));
-    await run(`mkdir /etc/systemd/system/docker.service.d
+    await run(`systemctl start docker; mkdir /etc/systemd/system/docker.service.d
       { sed 's|%HOLDFAST%|${packageRoot}|' ${preset}/unit.conf; echo Restart=no; } >/etc/systemd/system/docker.service.d/test.conf
-      systemctl daemon-reload; systemctl start docker; ${webImage(1)}`);
+      systemctl daemon-reload; ${webImage(1)}`);
   });
   after(() => host.down());
 
   test('a stop brings back the containers that ran, and no others', async () => {
     await run(`for name in busy idle; do docker run -d --name $name --init web sleep 999; done
+      docker run -d --name guest --network container:busy --init web sleep 999
       docker stop idle; systemctl restart docker`);
-    assert.equal(await run(`docker ps --format '{{.Names}}'`), 'busy');
+    assert.equal(await run(`echo $(docker ps --format '{{.Names}}' | sort)`), 'busy guest');
   });
 
   test('a killed engine leaves no container and no network behind', async () => {

@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Contract } from '../support/lab/contract/contract.ts';
 import { vip } from '../support/lab/contract/row.ts';
-import { ProtectWorld, said, stateOf } from '../support/lab/protect.ts';
+import { ProtectWorld, said, stateOf, unitFile } from '../support/lab/protect.ts';
 import { sh } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../support/lab/systemd-host.ts';
 import { composeUp, pageAt, type Suite, shop, webImage, withDocker } from './docker-world.ts';
@@ -32,6 +32,10 @@ export function testDocker(suite: Suite, inContainerd = false): void {
     const isServed = async (version: number, host = vip): Promise<void> => {
       await steps.client.isServed();
       await world.untilServed(`${host}:8000`, `version ${version}`);
+    };
+    const swap = async (): Promise<void> => {
+      await world.until(async () => assert.doesNotMatch(await holdfast('swap docker'), /error\[/));
+      await steps.settled();
     };
     const asServers = 'mount --make-rshared /';
 
@@ -105,19 +109,27 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await steps.settled();
       assert.equal(world.standby, former);
       assert.match(await sh(former, 'docker ps 2>&1', false), /Cannot connect/);
+      await assert.rejects(sh(former, 'systemctl start docker'));
+      assert.match(
+        await sh(former, 'systemctl stop docker.socket docker; journalctl -u docker'),
+        /only on the primary/,
+      );
       assert.equal(await sh(former, `pgrep -l 'dockerd|postgres|httpd'`, false), '');
       await world.untilProtected('docker');
     });
 
     test('a network that was made anew works on the server that had the former one', async () => {
-      await holdfast('swap docker');
-      await steps.settled();
+      await swap();
       await run(`cd /srv/shop; docker-compose down; ${composeUp}`);
       await run('docker run -d --name idle --init web sleep 999; docker stop idle');
-      await holdfast('swap docker');
-      await steps.settled();
+      await run(
+        'mkdir /run/own; docker run -d --name bound --mount type=bind,src=/run/own,dst=/own --init web sleep 999',
+      );
+      await swap();
       await isServed(2);
       assert.equal(await run('docker ps -qf name=idle'), '', 'a stopped container stays stopped');
+      await untilRisk(/container bound does not start/);
+      await run('docker rm bound');
     });
 
     test('a failing container is reported, and the others keep running', async () => {
@@ -144,8 +156,7 @@ export function testDocker(suite: Suite, inContainerd = false): void {
         /error\[/,
       );
       await steps.settled();
-      await world.until(async () => assert.doesNotMatch(await holdfast('swap docker'), /error\[/));
-      await steps.settled();
+      await swap();
       await world.untilServed(`${vip}:8002/cgi-bin/run?file`, 'kept');
       await world.untilProtected('docker');
     });
@@ -167,9 +178,40 @@ export function testDocker(suite: Suite, inContainerd = false): void {
         docker run -d --name motto --init -p 8003:80 -v /etc/motto:/site/motto:ro web httpd -f -h /www`);
       await untilRisk(/\/etc\/motto/);
       assert.doesNotMatch(await holdfast('sync docker'), /error\[/);
-      await world.until(async () => assert.doesNotMatch(await holdfast('swap docker'), /error\[/));
-      await steps.settled();
+      await swap();
       await world.untilServed(`${vip}:8003/cgi-bin/run?motto`, 'mounted');
+    });
+
+    test("a project's new unit is a risk until it moves too, and its failure stops no other", async () => {
+      const compose = [
+        '[Unit]',
+        'Requires=docker.service',
+        'After=docker.service',
+        '[Service]',
+        'Type=oneshot',
+        'RemainAfterExit=yes',
+        'WorkingDirectory=/srv/shop/blog',
+        'ExecStartPre=test ! -e /run/broken',
+        'ExecStart=docker-compose up -d',
+        'ExecStop=docker-compose down',
+      ];
+      await run(`mkdir /srv/shop/blog; cd /srv/shop/blog
+      echo '{"services": {"page": {"image": "web", "command": "httpd -f -h /www", "init": true, "ports": ["8004:80"], "volumes": ["/data"]}}}' >docker-compose.yml
+      ${unitFile('blog.service', ...compose)}systemctl enable --now blog`);
+      await untilRisk(/blog\.service stops with Docker/);
+      await untilRisk(/loses its anonymous volume whenever blog\.service stops/);
+      await run(
+        `sed -i 's/compose down/compose stop/' /etc/systemd/system/blog.service; systemctl daemon-reload`,
+      );
+      assert.doesNotMatch(await holdfast('protect docker blog.service'), /error\[/);
+      await swap();
+      await world.untilServed(`${vip}:8004`, 'version 2');
+      await sh(world.standby, 'touch /run/broken');
+      await swap();
+      await isServed(2);
+      await untilRisk(/unit blog\.service has failed/);
+      await run('rm /run/broken; systemctl start blog');
+      await world.untilProtected('docker');
     });
 
     test('a killed engine and a frozen one are replaced', async () => {
@@ -193,8 +235,7 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await steps.settled();
       assert.equal(world.standby, former);
       await isServed(2);
-      await world.until(async () => assert.doesNotMatch(await holdfast('swap docker'), /error\[/));
-      await steps.settled();
+      await swap();
       await isServed(2);
     });
 

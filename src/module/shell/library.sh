@@ -99,12 +99,24 @@ listed_services() (
     done
 )
 
+# is_optional UNIT: succeeds if a preset says that the application serves without it.
+is_optional() {
+    for script in "$SAFEUSERBIN"/presets/*/is_optional; do
+        [ ! -x "$script" ] || ! "$script" "$1" || return 0
+    done
+    return 1
+}
+
 start_services() {
     for service in $(listed_services); do
         echo "starting $service"
         # systemd refuses to start a unit that has failed too often, until this is forgotten.
         # shellcheck disable=SC2046 # several units
         systemctl reset-failed "$service" $(workers "$service") 2>/dev/null
+        if is_optional "$service"; then
+            systemctl start --no-block "$service"
+            continue
+        fi
         order start "$service" || {
             # An administrator's stop is no failure. The monitor of the unit starts it later.
             [ $? != 2 ] || continue

@@ -51,7 +51,7 @@ describe('protect --volume', { skip: lacksForSystemd('postgresql'), timeout: 1_2
     await sh(world.primary, `head -c 80M /dev/urandom >${dir}/ballast`);
     const plan = await world.protect(`books --volume ${dir} --volume-size 64M`, 1);
     await sh(world.primary, `rm ${dir}/ballast`);
-    assert.match(plan, /HF-PROTECT-020/);
+    assert.match(plan, /HF-PROTECT-020.*do not fit into a volume of 64/);
     assert.equal(await stateOf(world.primary, 'books'), 'enabled active');
     assert.equal(await oddities(world.primary), former);
     assert.equal(await sh(world.primary, 'ls -A /srv/holdfast-volumes'), '');
