@@ -16,7 +16,7 @@ describe('the scripts for Docker', { skip: lacksForSystemd(), timeout: 300_000 }
     const lab = await Lab.up({ hosts: 1, clientAddresses: 10 });
     host = await withDocker('bookworm').boot(lab.host('s1'));
     await run(`systemctl start docker; mkdir /etc/systemd/system/docker.service.d
-      { sed 's|%HOLDFAST%|${packageRoot}|' ${preset}/unit.conf; echo Restart=no; } >/etc/systemd/system/docker.service.d/test.conf
+      { sed 's|%HOLDFAST%|${packageRoot}|' ${preset}/unit.conf; printf '%s\\n' Restart=no [Unit] StartLimitBurst=100; } >/etc/systemd/system/docker.service.d/test.conf
       systemctl daemon-reload; ${webImage(1)}`);
   });
   after(() => host.down());
@@ -26,6 +26,15 @@ describe('the scripts for Docker', { skip: lacksForSystemd(), timeout: 300_000 }
       docker run -d --name guest --network container:busy --init web sleep 999
       docker stop idle; systemctl restart docker`);
     assert.equal(await run(`echo $(docker ps --format '{{.Names}}' | sort)`), 'busy guest');
+  });
+
+  test('Docker starts on a disk that its containers have filled', async () => {
+    await run(`systemctl stop docker.socket docker; truncate -s 400M /srv/disk; mkfs.ext4 -q -m 0 /srv/disk
+      mount -o loop /srv/disk /mnt; cp -aT /var/lib/docker /mnt; umount /mnt; mount -o loop /srv/disk /var/lib/docker
+      systemctl start docker; docker exec busy sh -c 'cat /dev/zero >/full' || true
+      for n in $(seq 100); do mkdir /var/lib/docker/$n || break; done; systemctl restart docker`);
+    assert.match(await run(`docker ps --format '{{.Names}}'`), /busy/);
+    await run('docker rm -f busy guest');
   });
 
   test('a killed engine leaves no container and no network behind', async () => {
