@@ -214,6 +214,15 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await world.untilProtected('docker');
     });
 
+    test('settings with which Docker would not start again are a risk', async () => {
+      await run(
+        `cp /etc/docker/daemon.json /run; echo '{"debug": true,}' >/etc/docker/daemon.json`,
+      );
+      await untilRisk(/not valid JSON|rejects its configuration/);
+      await run('cp /run/daemon.json /etc/docker');
+      await world.untilProtected('docker');
+    });
+
     test('a killed engine and a frozen one are replaced', async () => {
       await steps.kill();
       await isServed(2);
