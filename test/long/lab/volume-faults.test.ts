@@ -119,7 +119,8 @@ describe('faults of a volume', { skip, timeout: 600_000 + pulls * 60_000 }, () =
     assert.equal(await sh(primary, `cat ${volume}/after`), 'newer');
   });
 
-  test(`${pulls} power pulls, some of them during a resync, lose no confirmed file`, async () => {
+  test(`${pulls} power pulls, some of them during a resync, lose no confirmed file`, async (t) => {
+    const secondPulls: string[] = [];
     const moment = fc.tuple(fc.integer({ min: 0, max: 1500 }), fc.boolean());
     for (const [at, [afterMs, isTwice]] of fc.sample(fc.noBias(moment), pulls).entries()) {
       const [primary, standby] = await roles(pair);
@@ -133,12 +134,15 @@ describe('faults of a volume', { skip, timeout: 600_000 + pulls * 60_000 }, () =
       await assertConfirmed(standby, `pull${at}`, confirmed);
       await pair.boot(primary);
       if (!isTwice) continue;
-      const isCopying = async () =>
-        (await pair.status(standby)).replica?.engine['peer_copy'] !== 'none' || null;
-      await eventually('the resync to begin', isCopying);
+      const copyState = async () => {
+        const state = (await pair.status(standby)).replica?.engine['peer_copy'] ?? 'none';
+        return state === 'none' ? null : state;
+      };
+      secondPulls.push(await eventually('the resync to begin', copyState));
       await pullPower(primary);
       await pair.boot(primary);
     }
+    t.diagnostic(`states of the returning copy before its second pull: ${secondPulls.join(' ')}`);
     await assertSound(pair);
   });
 });
