@@ -33,7 +33,10 @@ describe('a volume whose engine dies', { skip, timeout: 600_000 }, () => {
   async function assertNothingLost(folder: string, first = ':'): Promise<void> {
     const [primary] = await roles(pair);
     const writer = `mkdir ${volume}/${folder} && cd ${volume}/${folder} || exit
-      i=1; while echo $i >$i; do sync -f .; echo $i; i=$((i+1)); sleep 0.01; done`;
+      i=1; while echo $i >$i; do
+        sync -f .; echo $i; i=$((i+1))
+        until [ $i -le 10 ] || [ -e /run/${folder}.dead ]; do sleep 0.01; done
+      done`;
     const serve = `const server = net.createServer((socket) => {
       child_process.spawn('sh', ['-c', process.argv[1]], { stdio: ['ignore', socket, 'ignore'] });
       server.close();
@@ -45,10 +48,11 @@ describe('a volume whose engine dies', { skip, timeout: 600_000 }, () => {
     let said = '';
     client.child.stdout?.on('data', (data: Buffer) => (said += data.toString()));
     const last = () => Number(said.split('\n').at(-2) ?? 0);
-    await pair.goesOn({ process: client, last });
+    // The writer pauses here, so that its next file is one that no engine has seen.
+    await eventually('ten confirmations', async () => last() === 10 || null);
 
     const { worker } = (await pair.status(primary)).replica?.engine ?? {};
-    await sh(primary, `${first}; ${await engineKiller(pair, primary)}`);
+    await sh(primary, `${first}; ${await engineKiller(pair, primary)}; touch /run/${folder}.dead`);
     const hasEnded = async () => {
       const status = await pair.status(primary).catch(() => null);
       return ![undefined, worker].includes(status?.replica?.engine['worker']) || null;
