@@ -1,27 +1,30 @@
 /**
- * `daily-work [--rounds N] [--jobs A,B] [--sides A,B]`: measures what applications do besides single synced writes: many
- * small files, appends, and many writers on one file. docs/reference/benchmarks.md explains the jobs and the sides.
+ * `daily-work [--rounds N] [--jobs A,B] [--sides A,B] [--round-trip MS]`:
+ * measures what applications do besides single synced writes: many small files, appends, and many writers on one
+ * file. docs/reference/benchmarks.md explains the jobs and the sides.
  */
 import { type Backing, mountBacking } from '../src/lab/backing.ts';
 import type { Host } from '../src/lab/host.ts';
-import { Lab } from '../src/lab/lab.ts';
-import { cachedCopies, jobs, packFiles } from './daily/jobs.ts';
+import type { Lab } from '../src/lab/lab.ts';
+import { imageName } from '../src/native/volume.ts';
+import { cachedShares, jobs, packFiles } from './daily/jobs.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
 import { versionOf } from './suite/facts.ts';
 import type { Figure, Table, Target } from './suite/form.ts';
 import { medianOf, ratioOf } from './suite/statistics.ts';
 import { glusterSide, hasGluster } from './write/gluster.ts';
 import { holdfastSides } from './write/holdfast.ts';
-import { bareSide, type Side } from './write/side.ts';
+import { bareSide, labOf, roundTripText, type Side } from './write/side.ts';
 
 type JobName = keyof typeof jobs;
 const jobNames = Object.keys(jobs) as JobName[];
 const sideNames = ['bare', 'pass-through', 'fsync', 'strict', 'volume', 'GlusterFS'] as const;
+const volumeLayers = ["a volume's ext4", 'FUSE', 'the disk beneath the image'];
 
 interface Contestant extends Omit<Side, 'title'> {
   readonly title: string;
-  /** The real directory, if `dir` is a mount. */
-  readonly beneath: string | null;
+  /** The files that hold the large file's data beneath it, from the top down. */
+  readonly beneath: readonly string[];
   readonly figures: Record<string, number[]>;
 }
 
@@ -32,7 +35,7 @@ async function passThrough(host: Host, { base }: Backing): Promise<Omit<Contesta
   const caches = 'kernel_cache,attr_timeout=86400,entry_timeout=86400,negative_timeout=86400';
   await host.exec(['bindfs', '--multithreaded', '-o', caches, beneath, dir]);
   const stop = async () => void (await host.exec(['umount', '-l', dir]));
-  return { title: 'pass-through', dir, beneath, stop };
+  return { title: 'pass-through', dir, beneath: [`${beneath}/large`], stop };
 }
 
 async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Contestant[]> {
@@ -44,14 +47,16 @@ async function contestantsOf(run: Run, lab: Lab, backing: Backing): Promise<Cont
   const own = await holdfastSides(lab, backing, wanted);
   const withGluster = run.withPeers && wanted.includes('GlusterFS') && hasGluster();
   const peers = withGluster ? [await glusterSide(lab, backing)] : [];
+  const plainOf = (path: string) => path.replace(backing.base, plainView);
+  const image = `${own.find(({ title }) => title === 'volume')?.pair?.dir}/${imageName}`;
   const all = [
-    { ...(await bareSide(host, backing)), beneath: null },
+    { ...(await bareSide(host, backing)), beneath: [] },
     ...(wanted.includes('pass-through') ? [await passThrough(host, backing)] : []),
     ...own.map((side) => ({
       ...side,
-      beneath: side.title === 'volume' ? null : side.dir.replace(backing.base, plainView),
+      beneath: side.title === 'volume' ? [image, plainOf(image)] : [plainOf(`${side.dir}/large`)],
     })),
-    ...peers.map((side) => ({ ...side, beneath: `${backing.base}/brick` })),
+    ...peers.map((side) => ({ ...side, beneath: [`${backing.base}/brick/large`] })),
   ];
   for (const side of all) run.atEnd(() => side.stop());
   return all.map((side) => ({ ...side, figures: {} }));
@@ -73,11 +78,15 @@ async function measure(host: Host, side: Contestant, names: readonly JobName[]):
     note(name, await jobs[name].measure(host, side.dir));
     await side.pair?.settled();
   }
-  const dirs = side.beneath === null ? [side.dir] : [side.dir, side.beneath];
-  const paths = dirs.map((dir) => `${dir}/large`);
-  // The copy of a volume's file in the cache of its image has no name to ask for.
-  if (names.includes('large') && side.title !== 'volume')
-    note('copies', await cachedCopies(host, paths));
+  if (names.includes('large')) {
+    const shares = await cachedShares(host, [`${side.dir}/large`, ...side.beneath]);
+    note(
+      'copies',
+      shares.reduce((sum, share) => sum + share),
+    );
+    if (side.title === 'volume')
+      for (const [at, share] of shares.entries()) note(`layer${at}`, share);
+  }
   await host.exec(['sync'], { timeoutMs: 180_000 });
 }
 
@@ -92,6 +101,7 @@ function tableOf(sides: readonly Contestant[]): Table {
     rows: [
       ...jobNames.map((name) => row(name, jobs[name].title)),
       row('copies', 'copies in the page cache of a file that was read'),
+      ...volumeLayers.map((layer, at) => row(`layer${at}`, `of those, in the cache of ${layer}`)),
     ],
   };
 }
@@ -139,14 +149,17 @@ function targetsOf(sides: readonly Contestant[]): Target[] {
 export const bench: Bench = {
   name: 'daily-work',
   needsRoot: true,
-  options: { rounds: { type: 'string' }, jobs: { type: 'string' }, sides: { type: 'string' } },
+  options: {
+    rounds: { type: 'string' },
+    jobs: { type: 'string' },
+    sides: { type: 'string' },
+    'round-trip': { type: 'string' },
+  },
   run: async (run): Promise<Findings> => {
     const rounds = run.count('rounds', run.isQuick ? 1 : 5, 1, 100);
     const names = jobsOf(run);
     const folders = run.isQuick ? 10 : 100;
-    const lab = await Lab.up({ hosts: 2, clients: 0, offloads: true });
-    run.atEnd(() => lab.down());
-    await lab.separateProcessors();
+    const lab = await labOf(run);
     const host = lab.host('s1');
     const sides = await contestantsOf(run, lab, await mountBacking(lab, 'ext4'));
     await packFiles(host, folders);
@@ -160,7 +173,7 @@ export const bench: Bench = {
     }
     const gluster = run.withPeers ? [versionOf('GlusterFS', 'glusterfs', ['--version'])] : [];
     return {
-      title: `${(100 * folders).toLocaleString('en')} files of 3000 bytes; ${rounds} rounds`,
+      title: `${(100 * folders).toLocaleString('en')} files of 3000 bytes; ${rounds} rounds${roundTripText(run)}`,
       tables: [tableOf(sides)],
       targets: targetsOf(sides),
       facts: {

@@ -1,8 +1,8 @@
 /**
- * `mirror-failover [--rounds N] [--profiles A,B] [--faults A,B]`: measures how long clients go without an answer
- * when the primary of a mirror loses its power, when its daemon is killed, and during a swap. It
- * compares Holdfast with other products that bear the same stalls, taking turns within one
- * run. docs/reference/benchmarks.md explains what each figure includes.
+ * `mirror-failover [--rounds N] [--profiles A,B] [--faults A,B] [--volume]`:
+ * measures how long clients go without an answer when the primary of a mirror loses its power, when its daemon is
+ * killed, and during a swap. It compares Holdfast with other products that bear the same stalls, taking turns within
+ * one run. docs/reference/benchmarks.md explains what each figure includes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { mirrorProfiles } from '../src/core/mirror/timing.ts';
@@ -23,6 +23,7 @@ import {
   type Row,
   tablesOf,
   targetsOf,
+  withVolume,
 } from './takeover/tables.ts';
 
 const profiles = ['default', 'fast'] as const satisfies readonly Profile[];
@@ -60,6 +61,14 @@ async function contest(
   const contestants: readonly (readonly [string, () => Promise<Contestant>])[] = [
     [`Holdfast ${profile}`, () => HoldfastPair.up(profile)],
     ...peers.map((peer) => [peer.title, () => DaemonPair.up(peer)] as const),
+    ...(run.has('volume')
+      ? [
+          [
+            `Holdfast ${profile}${withVolume}`,
+            () => HoldfastPair.up(profile, undefined, true),
+          ] as const,
+        ]
+      : []),
   ];
   const sides: { title: string; contestant: Contestant; found: Round[] }[] = [];
   const ends = [];
@@ -108,7 +117,12 @@ async function contest(
 export const bench: Bench = {
   name: 'mirror-failover',
   needsRoot: true,
-  options: { rounds: { type: 'string' }, profiles: { type: 'string' }, faults: { type: 'string' } },
+  options: {
+    rounds: { type: 'string' },
+    profiles: { type: 'string' },
+    faults: { type: 'string' },
+    volume: { type: 'boolean' },
+  },
   run: async (run): Promise<Findings> => {
     const rounds = run.count('rounds', run.isQuick ? 3 : 20, 1, 1000);
     const rows: Row[] = [];

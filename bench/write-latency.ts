@@ -1,12 +1,12 @@
 /**
- * `write-latency [--rounds N] [--on tmpfs,ext4] [--jobs A,B] [--sides A,B]`: measures what it costs
- * that a write is stored on two servers when it returns. The same jobs run in turn on the bare file
- * system, through the mount alone, with replication under each policy, and on other products.
+ * `write-latency [--rounds N] [--on tmpfs,ext4] [--jobs A,B] [--sides A,B] [--round-trip MS]`:
+ * measures what it costs that a write is stored on two servers when it returns. The same jobs run in turn on the bare
+ * file system, through the mount alone, with replication under each policy, and on other products.
  * docs/reference/benchmarks.md explains what each figure includes.
  */
 import { type Backing, type BackingKind, mountBacking } from '../src/lab/backing.ts';
 import type { Host } from '../src/lab/host.ts';
-import { Lab } from '../src/lab/lab.ts';
+import type { Lab } from '../src/lab/lab.ts';
 import { linkBytesPerS } from './resync/link.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
 import { versionOf } from './suite/facts.ts';
@@ -15,7 +15,7 @@ import { postgresVersion } from './write/databases.ts';
 import { glusterSide, hasGluster } from './write/gluster.ts';
 import { holdfastSides } from './write/holdfast.ts';
 import { type Figures, type Job, jobNames, jobsOf, measure } from './write/jobs.ts';
-import { bareSide, ownSide, type Side, sideNames } from './write/side.ts';
+import { bareSide, labOf, roundTripText, ownSide, type Side, sideNames } from './write/side.ts';
 import { network, plotsOf, type Row, shipped, tablesOf, targetsOf } from './write/tables.ts';
 
 async function sidesOf(lab: Lab, backing: Backing, run: Run): Promise<readonly Side[]> {
@@ -102,9 +102,7 @@ interface Found {
 
 async function runOn(run: Run, kind: BackingKind, rounds: number): Promise<Found> {
   run.say(`${kind}: building the lab`);
-  const lab = await Lab.up({ hosts: 2, clients: 0, offloads: true });
-  run.atEnd(() => lab.down());
-  await lab.separateProcessors();
+  const lab = await labOf(run);
   const backing = await mountBacking(lab, kind);
   const sides = await sidesOf(lab, backing, run);
   const names = run.some('jobs', jobNames);
@@ -134,6 +132,7 @@ export const bench: Bench = {
     on: { type: 'string' },
     jobs: { type: 'string' },
     sides: { type: 'string' },
+    'round-trip': { type: 'string' },
   },
   run: async (run): Promise<Findings> => {
     const rounds = run.count('rounds', run.isQuick ? 1 : 5, 1, 100);
@@ -147,7 +146,7 @@ export const bench: Bench = {
     const failures = found.flatMap(failuresOf);
     const peers = run.withPeers ? [versionOf('GlusterFS', 'glusterfs', ['--version'])] : [];
     return {
-      title: `what a write costs that is on two servers; ${rounds} rounds`,
+      title: `what a write costs that is on two servers; ${rounds} rounds${roundTripText(run)}`,
       tables: [
         ...found.flatMap(({ kind, rows }) => tablesOf(kind, rows)),
         ...[...budgets].map(([kind, budget]) => budgetTable(kind, budget)),

@@ -66,12 +66,17 @@ export async function packFiles(host: Host, folders: number): Promise<void> {
 }
 
 /**
- * Returns how many copies of the large file the page cache has after one reading. `paths` are all names of the file:
- * in the mount first, and then beneath it.
+ * Returns how much the page cache has of each path after one reading of the large file, as a share of its size. `paths`
+ * are the file in the mount, and then those that hold its data beneath it.
  */
-export async function cachedCopies(host: Host, paths: readonly string[]): Promise<number> {
+export async function cachedShares(host: Host, paths: readonly string[]): Promise<number[]> {
   const script = `for path in ${paths.join(' ')}; do sync $path; dd if=$path iflag=nocache count=0 status=none; done
     cat ${paths[0]} >/dev/null; fincore --bytes --noheadings --output RES ${paths.join(' ')}`;
   const sizes = (await sh(host, '/', script)).trim().split(/\s+/);
-  return sizes.reduce((sum, size) => sum + Number(size), 0) / (128 << 20);
+  return sizes.map((size) => Number(size) / (128 << 20));
+}
+
+/** @deprecated Use `cachedShares`, of which this is the sum. */
+export async function cachedCopies(host: Host, paths: readonly string[]): Promise<number> {
+  return (await cachedShares(host, paths)).reduce((sum, share) => sum + share, 0);
 }

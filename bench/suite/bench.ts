@@ -51,6 +51,10 @@ export class Run {
     this.#values = values;
   }
 
+  has(name: string): boolean {
+    return this.#values[name] === true;
+  }
+
   text(name: string): string | null {
     const value = this.#values[name];
     return typeof value === 'string' ? value : null;

@@ -1,6 +1,6 @@
 /** Runs Holdfast in the benchmark: an automatic mirror of two servers with a witness. */
 import type { NodeStatus } from '../../src/contract/agent.ts';
-import { type ClusterTiming, LabCluster } from '../../src/lab/cluster.ts';
+import { type ClusterTiming, LabCluster, setMacros } from '../../src/lab/cluster.ts';
 import type { Host } from '../../src/lab/host.ts';
 import { Lab } from '../../src/lab/lab.ts';
 import { toolPath } from '../../src/lab/tool.ts';
@@ -22,6 +22,13 @@ export const clusterTimings = {
   fast: { heartbeatMs: 10, lostCount: 10, leaseMs: 80 },
 } as const satisfies Record<Profile, ClusterTiming>;
 
+/** Puts the fixture's files on a volume, whose store is the replicated directory. */
+const onVolume = (xml: string): string =>
+  setMacros(xml, { DIR: '/run/volume' }).replace(
+    /<replicated [^>]*>/,
+    `<volume dir="%DIR%" size="1g" store="${dir}"/>`,
+  );
+
 export class HoldfastPair implements Contestant {
   readonly lab: Lab;
   readonly vip: string;
@@ -37,7 +44,7 @@ export class HoldfastPair implements Contestant {
   }
 
   /** `settleMs` replaces the lab's usual time limit for both servers to get in sync. */
-  static async up(profile: Profile, settleMs?: number): Promise<HoldfastPair> {
+  static async up(profile: Profile, settleMs?: number, hasVolume = false): Promise<HoldfastPair> {
     const lab = await Lab.up({ hosts: ['s1', 's2', 'wit'], clientAddresses: 100 });
     try {
       const cluster = await LabCluster.start(lab, clusterTimings[profile], ['s1', 's2']);
@@ -46,12 +53,15 @@ export class HoldfastPair implements Contestant {
       if (first === undefined) throw new Error('the lab has no servers');
       await addWitness(cluster, lab.host('wit'));
       for (const host of cluster.hosts) await host.keep(dir);
-      await cluster.install(module, 'test/fixtures/modules/lab_pair', {
+      const macros = {
         VIP4: lab.vip(1),
         VIP6: lab.vip(1, 6),
         TOOL: toolPath(),
         TIMING: profile,
-      });
+      };
+      await cluster.install(module, 'test/fixtures/modules/lab_pair', (xml) =>
+        setMacros(hasVolume ? onVolume(xml) : xml, macros),
+      );
       await cluster.startModule(module);
       await cluster.until('the witness to answer both', (statuses) =>
         statuses.every(({ modules }) => modules[0]?.pair?.arbiter.state === 'ok'),

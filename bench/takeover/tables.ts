@@ -3,7 +3,7 @@ import type { Rest } from '../failover/footprint.ts';
 import { stagePlot, stageTable, type Told } from '../failover/stages.ts';
 import type { Plot, Table, Target } from '../suite/form.ts';
 import { histogramOf } from '../suite/histogram.ts';
-import { medianOf, plain, ratioOf } from '../suite/statistics.ts';
+import { median, medianOf, plain, ratioOf } from '../suite/statistics.ts';
 import {
   answersPerS,
   type Round,
@@ -32,6 +32,9 @@ const powerMs = {
 
 /** The length of the interval that one point of the throughput plot averages. */
 const throughputMs = 50;
+
+/** Ends the title of a mirror that has a volume instead of a directory. */
+export const withVolume = ' with a volume';
 
 const isHoldfast = ({ title }: Row) => title.startsWith('Holdfast');
 const nameOf = ({ title, trigger }: Row) => `${trigger}: ${title}`;
@@ -102,7 +105,7 @@ export function costTableOf(costs: readonly Cost[]): Table {
 export function targetsOf(rows: readonly Row[]): readonly Target[] {
   const own = rows.filter(isHoldfast);
   const power = own
-    .filter(({ trigger }) => trigger === 'power')
+    .filter(({ trigger, title }) => trigger === 'power' && !title.endsWith(withVolume))
     .flatMap((row): Target[] => [
       {
         id: `mirror-power-${row.profile}`,
@@ -129,9 +132,26 @@ export function targetsOf(rows: readonly Row[]): readonly Target[] {
         limit: 1.05,
       },
     ]);
+  const volumes = own.flatMap((row): Target[] => {
+    const other = own.find(
+      ({ title, trigger }) => title === row.title + withVolume && trigger === row.trigger,
+    );
+    if (other === undefined) return [];
+    return [
+      {
+        id: `mirror-volume-${row.trigger}-${row.profile}`,
+        what: `${row.profile}: ${row.trigger}, p50 with a volume beyond that with a directory, ms`,
+        figure: plain(median(gaps(other)) - median(gaps(row))),
+        digits: 1,
+        relation: '<=',
+        limit: 200,
+      },
+    ];
+  });
   const doubles = own.reduce((sum, { rounds }) => sum + summaryOf(rounds).doubles, 0);
   return [
     ...power,
+    ...volumes,
     {
       id: 'mirror-two-answer',
       what: 'rounds after which two servers answered',

@@ -114,6 +114,17 @@ export function targetsOf(kind: BackingKind, rows: readonly Row[]): readonly Tar
     target('buffered', '4 KiB not synced: added p50, us', buffered, '<=', 25),
     pgbench('pgbench-1', '1 client'),
     pgbench('pgbench', '8 clients'),
+    ...(isMemory
+      ? []
+      : [
+          target(
+            'volume-pgbench',
+            'pgbench, 8 clients on a volume, x its own synchronous replication',
+            ratioOf(rates(find('pgbench', 'volume')), rates(find('pgbench', 'PostgreSQL'))),
+            '>=',
+            1,
+          ),
+        ]),
     ...againstGluster,
   ];
 }

@@ -13,9 +13,9 @@ export interface Backing {
 export interface BackingSize {
   /** How many files ext4 must be able to hold. The default is about 390,000. */
   readonly files?: number;
+  /** The default is 6 GiB. */
+  readonly mib?: number;
 }
-
-const imageMiB = 6144;
 
 /** Mounts a new file system on each host. It disappears with the mount namespace of the host. */
 export async function mountBacking(
@@ -35,14 +35,14 @@ async function mountOn(
   kind: BackingKind,
   base: string,
   image: string,
-  { files }: BackingSize,
+  { files, mib = 6144 }: BackingSize,
 ): Promise<void> {
   await host.exec(['mkdir', '-p', base]);
   if (kind === 'tmpfs') {
-    await host.exec(['mount', '-t', 'tmpfs', '-o', `size=${imageMiB}m`, 'tmpfs', base]);
+    await host.exec(['mount', '-t', 'tmpfs', '-o', `size=${mib}m`, 'tmpfs', base]);
     return;
   }
-  await host.exec(['truncate', '-s', `${imageMiB}M`, image]);
+  await host.exec(['truncate', '-s', `${mib}M`, image]);
   const inodes = files === undefined ? [] : ['-N', String(Math.ceil(files))];
   await host.exec(
     ['mkfs.ext4', '-q', ...inodes, '-E', 'lazy_itable_init=0,lazy_journal_init=0', image],
