@@ -1,5 +1,5 @@
 /** What a restore does with restic: it saves the present data, and writes a backup in its place. */
-import { mkdir, readFile, statfs } from 'node:fs/promises';
+import { mkdir, readFile, stat, statfs } from 'node:fs/promises';
 import type { SkipPattern } from '../config/model.ts';
 import { bytesText } from '../config/values.ts';
 import type { Backup, BackupDirectory, BackupProgress } from '../contract/backup.ts';
@@ -74,10 +74,11 @@ async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
   const { repository, signal, mountPoint } = task;
   const backup = await find(task, id);
   const places = backup.dirs.filter(({ dir }) => isWithin(dir, task.dirs));
-  const { bytes, exclusions } = await survey(task, backup, places);
+  const { sizes, exclusions } = await survey(task, backup, places);
+  const bytes = sum([...sizes.values()]);
   const makesHoles = (await askRestic(repository, ['restore', '-h'], signal)).includes('--sparse');
   // With holes, the size of the files says nothing about the space that they need.
-  if (!makesHoles) await checkRoom(task, backup, bytes);
+  if (!makesHoles) await checkRoom(task, backup, sizes);
   await mkdir(mountPoint, { recursive: true, mode: 0o700 });
   const args = ['restore', backup.id, `--target=${mountPoint}`, ...exclusions];
   if (makesHoles) args.push('--sparse');
@@ -88,7 +89,7 @@ async function open(task: ResticRestore, id: string): Promise<RestoreSource> {
   };
 }
 
-/** Reads all folders of a backup, to find its size and what is not replicated data. */
+/** Reads all folders of a backup, to find the size of each directory and what is not replicated data. */
 async function survey(task: ResticRestore, backup: Backup, places: readonly BackupDirectory[]) {
   const isSkipped = skippedBy(task.skip);
   const isWanted = (path: string, isDirectory: boolean): boolean =>
@@ -98,35 +99,51 @@ async function survey(task: ResticRestore, backup: Backup, places: readonly Back
       return !foreignNames.includes(inner) && !isSkipped(inner, isDirectory);
     });
   const unwanted: string[] = [];
-  let bytes = 0;
+  const sizes = new Map<string, number>();
   const onLine = (line: string): void => {
     const { path, type, size = 0 } = messageIn(line);
     // The content of a folder follows it directly.
     if (typeof path !== 'string' || path.startsWith(`${unwanted.at(-1) ?? '.'}/`)) return;
-    if (isWanted(path, type === 'dir')) bytes += Number(size);
-    else unwanted.push(path);
+    if (!isWanted(path, type === 'dir')) return void unwanted.push(path);
+    const dir = places.find((one) => isWithin(path, [one.path]))?.dir;
+    if (dir !== undefined) sizes.set(dir, (sizes.get(dir) ?? 0) + Number(size));
   };
   const options = { signal: task.signal, onLine };
   await runWatched(task.repository, ['ls', '--json', '--no-lock', backup.id], options);
   const exclusions = unwanted.map((path) => `--exclude=${path.replace(/[\\*?[\]]/g, '\\$&')}`);
-  if (Buffer.byteLength(exclusions.join()) <= exclusionBytesMax) return { bytes, exclusions };
+  if (Buffer.byteLength(exclusions.join()) <= exclusionBytesMax) return { sizes, exclusions };
   throw new Error(`restic cannot leave out ${unwanted.length} paths that <notreplicated> matches`);
 }
 
-/** Rejects with HF-BACKUP-413 only if the backup certainly does not fit. */
-async function checkRoom(task: ResticRestore, backup: Backup, listedBytes: number): Promise<void> {
-  const { repository, dirs, signal } = task;
-  const disks = await unlessAborted(Promise.all(dirs.map((dir) => statfs(dir))), signal);
-  const free = disks.reduce((sum, { bfree, bsize }) => sum + bfree * bsize, 0);
-  if (listedBytes <= free) return;
-  const { error, stdout } = await execute('du', ['-cDsxB1', '--', ...dirs], { signal });
-  if (error !== null) return;
-  const room = free + Number.parseInt(stdout.trimEnd().split('\n').at(-1) ?? '', 10);
-  // The listing counts a file once for each of its names.
-  const needed = Math.min(listedBytes, await sizeOf(repository, backup, signal));
-  if (needed <= room) return;
-  const values = { module: repository.module, needed: bytesText(needed), room: bytesText(room) };
-  throw new HoldfastError('HF-BACKUP-413', values);
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+
+/** Rejects with HF-BACKUP-413 only if the backup certainly does not fit into one of the file systems. */
+async function checkRoom(
+  task: ResticRestore,
+  backup: Backup,
+  sizes: ReadonlyMap<string, number>,
+): Promise<void> {
+  const { repository, signal } = task;
+  const look = async (dir: string) => ({
+    dir,
+    device: (await stat(dir)).dev,
+    ...(await statfs(dir)),
+  });
+  const all = await unlessAborted(Promise.all(task.dirs.map(look)), signal);
+  for (const { device, bfree, bsize } of new Map(all.map((one) => [one.device, one])).values()) {
+    const dirs = all.filter((one) => one.device === device).map(({ dir }) => dir);
+    const listed = sum([...sizes].map(([dir, bytes]) => (isWithin(dir, dirs) ? bytes : 0)));
+    if (listed <= bfree * bsize) continue;
+    const { error, stdout } = await execute('du', ['-cDsxB1', '--', ...dirs], { signal });
+    if (error !== null) continue;
+    const room = bfree * bsize + Number.parseInt(stdout.trimEnd().split('\n').at(-1) ?? '', 10);
+    // The listing counts a file once for each of its names.
+    const repeated = sum([...sizes.values()]) - (await sizeOf(repository, backup, signal));
+    const needed = listed - Math.max(0, repeated);
+    if (needed <= room) continue;
+    const values = { module: repository.module, needed: bytesText(needed), room: bytesText(room) };
+    throw new HoldfastError('HF-BACKUP-413', values);
+  }
 }
 
 async function write(

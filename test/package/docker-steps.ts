@@ -182,38 +182,6 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await world.untilServed(`${vip}:8003/cgi-bin/run?motto`, 'mounted');
     });
 
-    test("a project's new unit is a risk until it moves too, and its failure stops no other", async () => {
-      const compose = [
-        '[Unit]',
-        'Requires=docker.service',
-        'After=docker.service',
-        '[Service]',
-        'Type=oneshot',
-        'RemainAfterExit=yes',
-        'WorkingDirectory=/srv/shop/blog',
-        'ExecStartPre=test ! -e /run/broken',
-        'ExecStart=docker-compose up -d',
-        'ExecStop=docker-compose down',
-      ];
-      await run(`mkdir /srv/shop/blog; cd /srv/shop/blog
-      echo '{"services": {"page": {"image": "web", "command": "httpd -f -h /www", "init": true, "ports": ["8004:80"], "volumes": ["/data"]}}}' >docker-compose.yml
-      ${unitFile('blog.service', ...compose)}systemctl enable --now blog`);
-      await untilRisk(/blog\.service stops with Docker/);
-      await untilRisk(/loses its anonymous volume whenever blog\.service stops/);
-      await run(
-        `sed -i 's/compose down/compose stop/' /etc/systemd/system/blog.service; systemctl daemon-reload`,
-      );
-      assert.doesNotMatch(await holdfast('protect docker blog.service'), /error\[/);
-      await swap();
-      await world.untilServed(`${vip}:8004`, 'version 2');
-      await sh(world.standby, 'touch /run/broken');
-      await swap();
-      await isServed(2);
-      await untilRisk(/unit blog\.service has failed/);
-      await run('rm /run/broken; systemctl start blog');
-      await world.untilProtected('docker');
-    });
-
     test('settings with which Docker would not start again are a risk', async () => {
       await run(
         `cp /etc/docker/daemon.json /run; echo '{"debug": true,}' >/etc/docker/daemon.json`,
@@ -248,6 +216,38 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await isServed(2);
     });
 
+    test("a project's new unit is a risk until it moves too, and its failure stops no other", async () => {
+      const compose = [
+        '[Unit]',
+        'Requires=docker.service',
+        'After=docker.service',
+        '[Service]',
+        'Type=oneshot',
+        'RemainAfterExit=yes',
+        'WorkingDirectory=/srv/shop/blog',
+        'ExecStartPre=test ! -e /run/broken',
+        'ExecStart=docker-compose up -d',
+        'ExecStop=docker-compose down',
+      ];
+      await run(`mkdir /srv/shop/blog; cd /srv/shop/blog
+      echo '{"services": {"page": {"image": "web", "command": "httpd -f -h /www", "init": true, "ports": ["8004:80"], "volumes": ["/data"]}}}' >docker-compose.yml
+      ${unitFile('blog.service', ...compose)}systemctl enable --now blog`);
+      await untilRisk(/blog\.service stops with Docker/);
+      await untilRisk(/loses its anonymous volume whenever blog\.service stops/);
+      await run(
+        `sed -i 's/compose down/compose stop/' /etc/systemd/system/blog.service; systemctl daemon-reload`,
+      );
+      assert.doesNotMatch(await holdfast('protect docker blog.service'), /error\[/);
+      await swap();
+      await world.untilServed(`${vip}:8004`, 'version 2');
+      await sh(world.standby, 'touch /run/broken');
+      await swap();
+      await isServed(2);
+      await untilRisk(/unit blog\.service has failed/);
+      await run('rm /run/broken; systemctl start blog');
+      await world.untilProtected('docker');
+    });
+
     test('a backup brings back a project that was removed with its images', async () => {
       await steps.client.stop();
       assert.doesNotMatch(await holdfast('backup set docker /mnt/backups/docker'), /error\[/);
@@ -257,6 +257,20 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       steps.client.start();
       await steps.settled();
       await isServed(2);
+    });
+
+    test('a sparse file that is larger than the volume does not make a restore fail halfway', async () => {
+      await steps.client.stop();
+      await run('truncate -s 1500M /var/lib/docker/sparse');
+      assert.doesNotMatch(await said(world.standby, 'backup now docker'), /error\[/);
+      const restored = await holdfast('backup restore docker --at latest --yes --no-save');
+      // Only the restic of Debian 13 restores holes as such.
+      if (suite === 'bookworm') assert.match(restored, /HF-BACKUP-413/);
+      else assert.doesNotMatch(restored, /error\[/);
+      steps.client.start();
+      await steps.settled();
+      await isServed(2);
+      await run('rm /var/lib/docker/sparse');
     });
 
     test('unprotect gives the containers back to systemd', async () => {
