@@ -451,7 +451,9 @@ export class LocalServer {
     for (const volume of plannedVolumes(plan)) {
       if (isKeeper) await giveBack(volume);
       for (const path of await clearStore(volume.store))
-        notes.push(`${path} on ${node} still holds a copy of the volume ${volume.dir}.`);
+        notes.push(
+          `${path} on ${node} still holds a former copy of the volume ${volume.dir}, or its quarantine.`,
+        );
     }
     for (const { path, former } of record.files) {
       if (!isAsBefore && name !== hostname() && isNameFile(path, plan.module)) {
