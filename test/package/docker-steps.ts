@@ -202,7 +202,8 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       const former = world.primary;
       await sh(
         former,
-        `nft 'table inet cut { chain in { type filter hook prerouting priority -400; iifname "eth*" drop; }; }'`,
+        `nft 'table inet cut { chain in { type filter hook prerouting priority -400; iifname "eth*" drop; }
+          chain out { type filter hook postrouting priority 400; oifname "eth*" drop; }; }'`,
       );
       await world.until(
         async () => assert.equal(await sh(former, `pgrep -l 'dockerd|postgres|httpd'`, false), ''),
