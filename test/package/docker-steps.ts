@@ -198,18 +198,18 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await isServed(2);
     });
 
-    test('a primary that is cut off ends its containers, and rejoins', async () => {
+    test('a primary that is cut off is replaced, and ends its containers when it rejoins', async () => {
       const former = world.primary;
       await sh(
         former,
         `nft 'table inet cut { chain in { type filter hook prerouting priority -400; iifname "eth*" drop; }
           chain out { type filter hook postrouting priority 400; oifname "eth*" drop; }; }'`,
       );
-      await world.until(
-        async () => assert.equal(await sh(former, `pgrep -l 'dockerd|postgres|httpd'`, false), ''),
-        200_000,
-      );
+      await isServed(2);
       await sh(former, 'nft delete table inet cut');
+      await world.until(async () =>
+        assert.equal(await sh(former, `pgrep -l 'dockerd|postgres|httpd'`, false), ''),
+      );
       await steps.settled();
       assert.equal(world.standby, former);
       await isServed(2);
@@ -266,7 +266,8 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       assert.doesNotMatch(await said(world.standby, 'backup now docker'), /error\[/);
       const restored = await holdfast('backup restore docker --at latest --yes --no-save');
       // Only the restic of Debian 13 restores holes as such.
-      if (suite === 'bookworm') assert.match(restored, /HF-BACKUP-413/);
+      if (suite === 'bookworm')
+        assert.match(restored, /nothing of docker was restored: the backup needs/);
       else assert.doesNotMatch(restored, /error\[/);
       steps.client.start();
       await steps.settled();
