@@ -35,6 +35,9 @@ const shop = `mkdir -p /opt/shop/cgi-bin /etc/acme/live /etc/acme/archive /mnt/q
   )}
   systemctl enable --now shop`;
 
+/** The second wording is that of a kernel which has neither the observer's tracepoint nor kprobes. */
+const withoutGap = '(has observed the application|sees which files are opened)';
+
 describe('observation', {
   skip: lacksForSystemd('busybox-static', 'apache2', 'mariadb-server'),
 }, () => {
@@ -103,7 +106,7 @@ describe('observation', {
     assert.equal(world.primary.kill(/^\S*node .*programs\/agent\.js/), 1);
     await get('cgi-bin/queue');
     await world.until(async () =>
-      assert.match(await holdfast('files shop'), /\/mnt\/queue[^]*s1 has observed/),
+      assert.match(await holdfast('files shop'), new RegExp(`/mnt/queue[^]*s1 ${withoutGap}`)),
     );
   });
 
@@ -148,6 +151,6 @@ describe('observation', {
     await world.until(() => get(''));
     world.standby.kill(/holdfast-observer/, 'SIGCONT');
     assert.equal((await rulesOn(world.standby))['/etc/lazy.conf'], 'read');
-    assert.match(await sh(world.standby, 'holdfast files shop'), /s2 has observed the application/);
+    assert.match(await sh(world.standby, 'holdfast files shop'), new RegExp(`s2 ${withoutGap}`));
   });
 });
