@@ -124,11 +124,10 @@ async function checkRoom(
   sizes: ReadonlyMap<string, number>,
 ): Promise<void> {
   const { repository, signal } = task;
-  const look = async (dir: string) => ({
-    dir,
-    device: (await stat(dir)).dev,
-    ...(await statfs(dir)),
-  });
+  const look = async (dir: string) => {
+    const [{ dev: device }, { bfree, bsize }] = await Promise.all([stat(dir), statfs(dir)]);
+    return { dir, device, bfree, bsize };
+  };
   const all = await unlessAborted(Promise.all(task.dirs.map(look)), signal);
   for (const { device, bfree, bsize } of new Map(all.map((one) => [one.device, one])).values()) {
     const dirs = all.filter((one) => one.device === device).map(({ dir }) => dir);
