@@ -92,14 +92,12 @@ export async function surveyVolume(
   const orDir = isOfPreset ? '' : ', or use --dir instead';
   if (!existsSync('/dev/loop-control'))
     add('it has no loop devices', `Run \`modprobe loop\` there${orDir}.`);
+  const mounts = readMounts().filter(({ point }) => isWithin(point, [dir]));
   // The plan has a message of its own for a directory of another mirror.
-  const points = readMounts()
-    .filter(
-      ({ point }) =>
-        !readMounts().some((one) => one.point === point && one.type === replicatedType),
-    )
+  const served = mounts.filter(({ type }) => type === replicatedType).map(({ point }) => point);
+  const points = mounts
     .map(({ point }) => point)
-    .filter((point) => isWithin(point, [dir]) && !(isOfPreset && isOfEngine(point, dir)));
+    .filter((point) => !served.includes(point) && !(isOfPreset && isOfEngine(point, dir)));
   if (points.includes(dir)) {
     const remedy = `Mount that disk elsewhere, such as at /data, and keep the files in a folder on it${orDir}.`;
     add('a disk is mounted there, which the volume would cover', remedy);
