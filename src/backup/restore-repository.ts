@@ -1,9 +1,10 @@
 /** What a restore does with restic: it saves the present data, and writes a backup in its place. */
-import { mkdir, readFile, stat, statfs } from 'node:fs/promises';
+import { mkdir, readFile, statfs } from 'node:fs/promises';
 import type { SkipPattern } from '../config/model.ts';
 import { bytesText } from '../config/values.ts';
 import type { Backup, BackupDirectory, BackupProgress } from '../contract/backup.ts';
 import { HoldfastError } from '../errors.ts';
+import { readMounts } from '../system/mounts.ts';
 import { execute } from '../system/spawn.ts';
 import { unlessAborted } from '../system/time-limit.ts';
 import { isWithin } from '../system/within.ts';
@@ -117,25 +118,29 @@ async function survey(task: ResticRestore, backup: Backup, places: readonly Back
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
 
-/** Rejects with HF-BACKUP-413 only if the backup certainly does not fit into one of the file systems. */
+/**
+ * Rejects with HF-BACKUP-413 only if the backup certainly does not fit. A volume has its own space. The directories count
+ * together, because their mounts do not show which of them share a disk.
+ */
 async function checkRoom(
   task: ResticRestore,
   backup: Backup,
   sizes: ReadonlyMap<string, number>,
 ): Promise<void> {
   const { repository, signal } = task;
-  const look = async (dir: string) => {
-    const [{ dev: device }, { bfree, bsize }] = await Promise.all([stat(dir), statfs(dir)]);
-    return { dir, device, bfree, bsize };
-  };
-  const all = await unlessAborted(Promise.all(task.dirs.map(look)), signal);
-  for (const { device, bfree, bsize } of new Map(all.map((one) => [one.device, one])).values()) {
-    const dirs = all.filter((one) => one.device === device).map(({ dir }) => dir);
+  const mounts = readMounts();
+  const volumes = task.dirs.filter(
+    (dir) => mounts.findLast(({ point }) => point === dir)?.type === 'ext4',
+  );
+  const directories = task.dirs.filter((dir) => !volumes.includes(dir));
+  for (const dirs of [directories, ...volumes.map((dir) => [dir])]) {
+    const disks = await unlessAborted(Promise.all(dirs.map((dir) => statfs(dir))), signal);
+    const free = sum(disks.map(({ bfree, bsize }) => bfree * bsize));
     const listed = sum([...sizes].map(([dir, bytes]) => (isWithin(dir, dirs) ? bytes : 0)));
-    if (listed <= bfree * bsize) continue;
+    if (listed <= free) continue;
     const { error, stdout } = await execute('du', ['-cDsxB1', '--', ...dirs], { signal });
     if (error !== null) continue;
-    const room = bfree * bsize + Number.parseInt(stdout.trimEnd().split('\n').at(-1) ?? '', 10);
+    const room = free + Number.parseInt(stdout.trimEnd().split('\n').at(-1) ?? '', 10);
     // The listing counts a file once for each of its names.
     const repeated = sum([...sizes.values()]) - (await sizeOf(repository, backup, signal));
     const needed = listed - Math.max(0, repeated);
