@@ -13,15 +13,21 @@ const bugs: readonly PlantedBug[] = [
     seen: /expected: 'busy guest'/,
   },
   {
-    name: 'containers go on writing after their engine was killed',
+    name: 'containers go on writing after dockerd was killed',
     edit: ['presets/docker/before_start', 'kill -KILL', 'true'],
-    test: inScripts('a killed engine'),
+    test: inScripts('a killed dockerd'),
     seen: /a container is left/,
+  },
+  {
+    name: 'the reserve is not given up on a full disk',
+    edit: ['presets/docker/running', '-ge 32', '-ge 0'],
+    test: inScripts('(?:a stop brings back|Docker starts on a disk)'),
+    seen: /docker\.service/,
   },
   {
     name: 'the bridges of former networks stay',
     edit: ['presets/docker/before_start', 'ip link delete', 'true'],
-    test: inScripts('a killed engine'),
+    test: inScripts('a killed dockerd'),
     seen: /a network is left/,
   },
 ];

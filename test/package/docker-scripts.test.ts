@@ -37,7 +37,7 @@ describe('the scripts for Docker', { skip: lacksForSystemd(), timeout: 300_000 }
     await run('docker rm -f busy guest');
   });
 
-  test('a killed engine leaves no container and no network behind', async () => {
+  test('a killed dockerd leaves no container and no network behind', async () => {
     await run(`docker network create own; docker run -d --name left --network own --init web sleep 777
       systemctl kill --signal=KILL docker; systemctl stop docker.socket docker; pgrep -fx 'sleep 777'
       ${preset}/after_stop; sleep 1`);

@@ -191,7 +191,7 @@ export function testDocker(suite: Suite, inContainerd = false): void {
       await world.untilProtected('docker');
     });
 
-    test('a killed engine and a frozen one are replaced', async () => {
+    test('a dockerd that is killed or frozen is replaced', async () => {
       await steps.kill();
       await isServed(2);
       await steps.freeze();
@@ -262,7 +262,7 @@ export function testDocker(suite: Suite, inContainerd = false): void {
 
     test('a sparse file that is larger than the volume does not make a restore fail halfway', async () => {
       await steps.client.stop();
-      await run('truncate -s 1500M /var/lib/docker/sparse');
+      await run('cd /var/lib/docker; truncate -s 1500M sparse; sync -f .');
       assert.doesNotMatch(await said(world.standby, 'backup now docker'), /error\[/);
       const restored = await holdfast('backup restore docker --at latest --yes --no-save');
       // Only the restic of Debian 13 restores holes as such.
