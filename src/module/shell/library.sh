@@ -158,12 +158,25 @@ end_unresponsive() {
     systemctl kill --signal=KILL "$1"
 }
 
+# stop_in_shutdown UNIT: stops a unit that systemd would stop only after Holdfast, such as a socket,
+# out of turn. Holdfast would otherwise wait for itself, even if the unit has already ended.
+stop_in_shutdown() {
+    if is_up "$1" && ! systemctl list-dependencies --after --plain --full holdfast.service |
+        tr -d ' ' | grep -qxF "$(property Id "$1")"; then
+        order stop "$1"
+    else
+        order stop --job-mode=ignore-dependencies "$1"
+    fi
+}
+
 # end_services yes|no: the last one first; "yes" gives an application that hangs no more time.
 end_services() {
     reversed=
     for service in $(listed_services); do
         reversed="$service $reversed"
     done
+    stop='order stop'
+    [ "$(systemctl is-system-running)" != stopping ] || stop=stop_in_shutdown
     for service in $reversed; do
         echo "stopping $service"
         note_dependents "$service"
@@ -178,7 +191,7 @@ end_services() {
         # The stop of a service does not wait for its workers.
         for unit in "$service" $(workers "$service"); do
             end_unresponsive "$unit"
-            until order stop "$unit" || [ $? != 2 ]; do :; done
+            until $stop "$unit" || [ $? != 2 ]; do :; done
         done
     done
 }

@@ -91,6 +91,19 @@ describe('an orderly reboot', { skip: lacksForSystemd('busybox-static'), timeout
     assert.match(await said(world.primary, 'events notes'), /stop_prim done/);
   });
 
+  test('a mirror hands over although its units would outlast Holdfast, as a socket does', async () => {
+    await world.onBoth(
+      `${unitFile('cards.socket', '[Socket]', 'ListenStream=/run/cards')}systemctl enable cards.socket`,
+    );
+    const order = ['Requires=cards.socket', 'After=cards.socket', 'Before=network-online.target'];
+    await world.webServer('cards', 8081, '[Unit]', ...order);
+    assert.match(await world.protect('cards', 3), /cards\.socket[^]*cards is protected/);
+    await world.until(async () => assert.match(await delays(world.primary), /cards/));
+    await shutDown(world.primary);
+    await world.untilServed('10.50.1.3:8081/v', 's1');
+    await boot(world.primary);
+  });
+
   test('Holdfast alone can still be restarted, and `unprotect` leaves nothing that delays a reboot', async () => {
     await sh(world.primary, 'systemctl restart holdfast');
     await world.cluster.connected();

@@ -3,4 +3,4 @@
 
 #: use property is_up workers dependents went_with note_dependents start_dependents
 
-#: use order listed_services is_optional start_services end_unresponsive end_services began end_app hook
+#: use order listed_services is_optional start_services end_unresponsive stop_in_shutdown end_services began end_app hook
