@@ -40,6 +40,8 @@ export interface FilesOrder extends Scope, Application {
   /** The folders of Holdfast and the directories of other mirrors, where data does not count as escaped. */
   readonly foreign: readonly string[];
   readonly compared: readonly string[];
+  /** The virtual IPs of all modules. */
+  readonly vips?: readonly string[];
   /** The key of the checksums. */
   readonly key: string;
   /** What earlier inspections have found. */
@@ -127,7 +129,7 @@ export async function inspectFiles(order: FilesOrder): Promise<FilesAnswer> {
   const { names, commands, isDetached } = units;
   const used = usage?.entries ?? [];
   const isGateway = existsSync(join(root, 'bin/presets/gateway'));
-  const workload = { pids, isServing, isGateway, commands, dirs, used, key };
+  const workload = { pids, isServing, isGateway, commands, dirs, used, key, vips: order.vips };
   const paths = [...(equal ?? { paths: order.compared }).paths, ...names.flatMap(overridesOf)];
   return {
     findings,

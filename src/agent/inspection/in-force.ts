@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import type { Stock } from '../../contract/protection.ts';
 import { inForce, stocksOf } from '../../core/protection/needs.ts';
 import { answerOf } from '../../system/answer.ts';
-import { ownInterfaces } from '../../system/own-interfaces.ts';
+import { ownAddresses } from '../../system/own-interfaces.ts';
 import { forwardingRules } from '../firewall/forwarding.ts';
 import { readRulesets } from '../firewall/rulesets.ts';
 import { type Entry, wasRead } from '../observation/usage.ts';
@@ -22,6 +22,8 @@ export interface Workload {
   readonly commands: string;
   readonly dirs: readonly string[];
   readonly used: readonly Entry[];
+  /** The virtual IPs of all modules. Rules name them alike on each server, whichever has them. */
+  readonly vips?: readonly string[] | undefined;
   readonly key: string;
 }
 
@@ -80,12 +82,13 @@ async function images({ commands, dirs, isServing }: Workload): Promise<Stock[]>
   return stocksOf(inForce.image, has, needs);
 }
 
-async function routing({ pids, commands, key, isServing, isGateway }: Workload): Promise<Stock[]> {
+async function routing(workload: Workload): Promise<Stock[]> {
+  const { pids, commands, key, isServing, isGateway, vips = [] } = workload;
   const on = ['net.ipv4.ip_forward', 'net.ipv6.conf.all.forwarding']
     .filter((name) => textOf(`/proc/sys/${name.replaceAll('.', '/')}`).trim() === '1')
     .map((name) => `${name}=1`);
   if (on.length === 0) return [];
-  const own = Object.values(ownInterfaces()).flatMap((all = []) => all.map((one) => one.address));
+  const own = ownAddresses().flatMap(({ addr }) => (vips.includes(addr) ? [] : addr));
   const has = [...on, `firewall=${digestOf(key, forwardingRules(await readRulesets(), own))}`];
   const hasTunnel = (pid: string): boolean =>
     namesIn(`/proc/${pid}/fdinfo`).some((fd) => /^iff:/m.test(textOf(`/proc/${pid}/fdinfo/${fd}`)));

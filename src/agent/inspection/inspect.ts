@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isMovedByScript } from '../network/arrival.ts';
 import { arrivalOf } from '../../config/arrival.ts';
-import { replicatedDirsOf } from '../../config/conflicts.ts';
+import { replicatedDirsOf, vipsOf } from '../../config/conflicts.ts';
 import { volumesOf } from '../../config/volumes.ts';
 import type { Inspection, Stock } from '../../contract/protection.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
@@ -249,6 +249,9 @@ async function lookAtFiles(look: Look): Promise<Part> {
     foreign: [state, logs, ...others],
     ignored: config.inspect?.ignored ?? [],
     compared: config.inspect?.compared ?? [],
+    vips: [...ports.modules()].flatMap(([, one]) =>
+      vipsOf(one.config, null).map(({ addr }) => addr),
+    ),
     units: listedUnits(config),
     known: { ...memory.known, links: [...memory.known.links, ...memory.deepLinks] },
   };

@@ -26,6 +26,14 @@ const shop = (dir: string) =>
     frozen: null,
   }) satisfies Partial<Row>;
 
+/** Loads a folder as an image that has the same id on each server. `podman import` would add the time. */
+const sameImage = (folder: string, name: string): string => `(cd $(mktemp -d)
+  tar -cf layer.tar --sort=name --mtime=@0 -C ${folder} .
+  printf '{"architecture":"%s","os":"linux","config":{},"rootfs":{"type":"layers","diff_ids":["sha256:%.64s"]}}' \\
+    $(dpkg --print-architecture) "$(sha256sum layer.tar)" >config.json
+  echo '[{"Config":"config.json","RepoTags":["${name}:latest"],"Layers":["layer.tar"]}]' >manifest.json
+  tar -cf image.tar manifest.json config.json layer.tar; podman load -i image.tar)`;
+
 const psql = 'psql -h $HOST -U postgres -XAtqc';
 const postgresql = {
   mode: 'mirror',
@@ -157,7 +165,7 @@ for part in client.fetch("1:*", "BODY.PEEK[HEADER.FIELDS (SUBJECT)]")[1]:
     given: `printf '%s\\n' '[storage]' 'driver="vfs"' 'runroot="/run/containers/storage"' 'graphroot="/var/lib/containers/storage"' >/etc/containers/storage.conf
       mkdir -p /tmp/image/bin /srv/volume; cp /bin/busybox /tmp/image/bin; ln -s busybox /tmp/image/bin/sh
       ${shopProgram('/tmp/image/www', '/data/numbers')}
-      tar -cC /tmp/image . | podman import - localhost/shop
+      ${sameImage('/tmp/image', 'localhost/shop')}
       ${unit('box', 'ExecStart=/usr/bin/podman run --rm --replace --name box --pull never --network host --cgroups disabled --ulimit nofile=1024 --ulimit nproc=4096 -v /srv/volume:/data localhost/shop /bin/sh -c "trap exit TERM; busybox httpd -f -p 8080 -h /www & wait"')}`,
     running: 'box',
     command: protect('box'),
