@@ -142,6 +142,10 @@ export class Contract {
     if (frozen === null) return;
     await this.settled();
     const { primary } = this.#world;
+    // Until a check has succeeded once, it allows the application minutes for its start.
+    await this.#world.until(async () =>
+      assert.doesNotMatch(await sh(primary, `holdfast why ${this.#name}`), /starting or stopping/),
+    );
     // Unlike the lab's list, that of ps includes the processes in containers.
     const ids = async () =>
       [...(await sh(primary, 'ps -eww -o pid=,args=')).matchAll(/^ *(\d+) (.*)/gm)]
