@@ -191,7 +191,8 @@ for (const commit of ['7e58bb78', '7f0991c']) {
             }
             assert.equal(
               host.readFile(`${folder(module)}/conf/userconfig.xml`),
-              filled(app, shipped('conf/userconfig.xml')),
+              // An update does not make an existing farm fail open.
+              filled(app, shipped('conf/userconfig.xml')).replace(' fail_open="on"', ''),
             );
             const { signature } = await cluster.client(host).module(module);
             assert.equal(
