@@ -183,7 +183,7 @@ test('farm starts and stops systemd services in order', async (t) => {
 case $* in
   show*Type*db) echo oneshot ;;
   show*ConsistsOf*db) echo db@main ;;
-  show*) ;;
+  show* | is-system-running) ;;
   is-failed*) [ -e ${notes}.failed ] && [ "$3" = db@main ] ;;
   reset-failed*) ;;
   *) echo "$*" >>${notes} ;;
