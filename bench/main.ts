@@ -92,6 +92,11 @@ const benches: Readonly<Record<string, Entry>> = {
     question: 'when does a client of PostgreSQL commit again after a power failure?',
     load: () => import('./first-commit.ts'),
   },
+  'guest-move': {
+    question:
+      'how long does a virtual machine pause when it moves, and what does its disk cost? (not in all)',
+    load: () => import('./guest-move.ts'),
+  },
   'tree-scale': {
     question: 'what grows with the number of files?',
     load: () => import('./tree-scale.ts'),
@@ -122,7 +127,7 @@ const others: Readonly<Record<string, string>> = {
 
 /** These use the helpers of the tests, which a package does not contain. */
 const isMissing = (name: string): boolean =>
-  ['faults', 'rest'].includes(name) && !existsSync(join(packageRoot, 'dist/test'));
+  ['faults', 'guest-move', 'rest'].includes(name) && !existsSync(join(packageRoot, 'dist/test'));
 
 function list(): string {
   const questions = Object.entries(benches).map(([name, { question }]) => [name, question]);
@@ -141,7 +146,9 @@ async function main([name, ...args]: readonly string[]): Promise<number> {
   if (name === 'report') return report(args);
   if (name === 'all') {
     return runAll(
-      Object.keys(benches).filter((each) => each !== 'faults' && !isMissing(each)),
+      Object.keys(benches).filter(
+        (each) => !['faults', 'guest-move'].includes(each) && !isMissing(each),
+      ),
       args,
     );
   }

@@ -11,6 +11,7 @@ import { configErrors } from './errors/config.ts';
 import { dependencyErrors } from './errors/dependencies.ts';
 import { dnsErrors } from './errors/dns.ts';
 import { attachmentErrors } from './errors/attachments.ts';
+import { guestErrors } from './errors/guest.ts';
 import { inspectionErrors } from './errors/inspection.ts';
 import { observationErrors } from './errors/observation.ts';
 import { offerErrors } from './errors/offer.ts';
@@ -105,6 +106,7 @@ export const errorRegistry = {
   ...tunnelErrors,
   ...vipErrors,
   ...volumeErrors,
+  ...guestErrors,
 } as const satisfies Record<string, ErrorSpec>;
 
 export type ErrorCode = keyof typeof errorRegistry;

@@ -15,6 +15,7 @@ import {
   matches,
   mentions,
   needsDocker,
+  needsLibvirt,
   needsRelease,
   needsTrixieApplications,
   releases,
@@ -72,6 +73,8 @@ await runMain(async () => {
     (!needsServers && checks.length === 0) || job(0, 'test-packages.mjs', 'testPackages');
   if (!(await packages) || !(await roots)) process.exit(1);
   if (files.some(needsDocker) && !(await job(0, 'debian-roots.mjs', 'dockerRoots')))
+    process.exit(1);
+  if (files.some(needsLibvirt) && !(await job(0, 'debian-roots.mjs', 'libvirtRoots')))
     process.exit(1);
   const trixie =
     withPresets.length > 0

@@ -14,7 +14,9 @@
 #include "filter/farm_hash.h"
 #include "filter/filter.h"
 #include "filter/generator.h"
+#include "filter/guest.h"
 #include "filter/hook.h"
+#include "filter/pins.h"
 #include "filter/rig.h"
 #include "filter/sessions.h"
 #include "filter/sockets.h"
@@ -344,6 +346,43 @@ class TunnelHandle : public Napi::ObjectWrap<TunnelHandle> {
   std::unique_ptr<Tunnel> tunnel_;
 };
 
+/* new NativeGuestGuard(objectPath, pinDir, leaseSlot). See GuestGuard. */
+class GuestGuardHandle : public Napi::ObjectWrap<GuestGuardHandle> {
+ public:
+  static Napi::Function define(Napi::Env env) {
+    return DefineClass(env, "NativeGuestGuard",
+                       {InstanceMethod<&GuestGuardHandle::attach>("attach"),
+                        InstanceMethod<&GuestGuardHandle::is_open>("isOpen")});
+  }
+  explicit GuestGuardHandle(const Napi::CallbackInfo& info)
+      : Napi::ObjectWrap<GuestGuardHandle>(info) {
+    std::string why;
+    guard_ = GuestGuard::load(info[0].As<Napi::String>(), info[1].As<Napi::String>(),
+                              info[2].As<Napi::Number>().Uint32Value(), &why);
+    if (!guard_) fail(info.Env(), why);
+  }
+
+ private:
+  void attach(const Napi::CallbackInfo& call) {
+    std::string why;
+    const Direction direction = call[1].ToBoolean() ? Direction::egress : Direction::ingress;
+    if (!guard_->attach(call[0].As<Napi::String>(), direction, &why)) fail(call.Env(), why);
+  }
+  Napi::Value is_open(const Napi::CallbackInfo& call) {
+    return Napi::Boolean::New(call.Env(), guard_->is_open());
+  }
+
+  std::unique_ptr<GuestGuard> guard_;
+};
+
+/* (pinDir): pins the map of the leases, as opening a filter would. */
+void pin_leases_js(const Napi::CallbackInfo& call) {
+  const std::string dir = call[0].As<Napi::String>();
+  std::string note, why;
+  if (!ensure_bpffs(dir, &note, &why) || !open_node_map(dir, lease_map, &why).valid())
+    fail(call.Env(), why);
+}
+
 /* (name, port) */
 void create_vxlan_js(const Napi::CallbackInfo& call) {
   std::string why;
@@ -527,6 +566,8 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   env.SetInstanceData(instance);
   exports.Set("NativeFilter", FilterHandle::define(env));
   exports.Set("NativeTunnel", TunnelHandle::define(env));
+  exports.Set("NativeGuestGuard", GuestGuardHandle::define(env));
+  exports.Set("pinLeases", Napi::Function::New(env, pin_leases_js));
   exports.Set("createVxlan", Napi::Function::New(env, create_vxlan_js));
   exports.Set("removeDevice", Napi::Function::New(env, remove_device_js));
   exports.Set("Generator", GeneratorHandle::define(env));

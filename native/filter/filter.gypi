@@ -38,6 +38,13 @@
                      '-Inative', '-c', 'native/filter/tunnel.bpf.c', '-o', '<@(_outputs)'],
         },
         {
+          'action_name': 'guest_bpf',
+          'inputs': ['guest.bpf.c', 'farm_abi.h'],
+          'outputs': ['<(PRODUCT_DIR)/guest.bpf.o'],
+          'action': ['<(bpf_clang)', '<@(bpf_cflags)', '-I/usr/include/<!(gcc -print-multiarch)',
+                     '-Inative', '-c', 'native/filter/guest.bpf.c', '-o', '<@(_outputs)'],
+        },
+        {
           'action_name': 'bench_bpf',
           'inputs': ['bench.bpf.c'],
           'outputs': ['<(PRODUCT_DIR)/filter_bench.bpf.o'],
@@ -50,7 +57,7 @@
       'target_name': 'filter',
       'includes': ['../addon.gypi'],
       'dependencies': ['filter_bpf'],
-      'sources': ['addon.cc', 'choice.cc', 'conntrack.cc', 'filter.cc', 'generator.cc', 'hook.cc', 'mend.cc', 'object.cc', 'pins.cc', 'rig.cc', 'sessions.cc', 'shadow.cc', 'sockets.cc', 'tc.cc', 'tunnel.cc', 'veth.cc'],
+      'sources': ['addon.cc', 'choice.cc', 'conntrack.cc', 'filter.cc', 'generator.cc', 'guest.cc', 'hook.cc', 'mend.cc', 'object.cc', 'pins.cc', 'rig.cc', 'sessions.cc', 'shadow.cc', 'sockets.cc', 'tc.cc', 'tunnel.cc', 'veth.cc'],
       'libraries': ['-lbpf'],
     },
   ],

@@ -26,7 +26,13 @@ import type {
 } from '../contract/alert-delivery.ts';
 import type { Backup, BackupProof, BackupSetup } from '../contract/backup.ts';
 import type { Deployed } from '../contract/deployment.ts';
-import type { Protected, ProtectPlan, ProtectProgress, Unprotected } from '../contract/protect.ts';
+import type {
+  Protected,
+  ProtectPlan,
+  ProtectProgress,
+  RunningGuest,
+  Unprotected,
+} from '../contract/protect.ts';
 import type { Synced } from '../contract/sync.ts';
 import type { Protection, RiskList } from '../contract/protection.ts';
 import type { RestorePlan, RestoreStatus } from '../contract/backup-restore.ts';
@@ -243,6 +249,7 @@ export interface JsonAnswers {
   readonly Protected: Protected;
   readonly ProtectPlan: ProtectPlan;
   readonly 'ProtectProgress[]': readonly ProtectProgress[];
+  readonly 'RunningGuest[]': readonly RunningGuest[];
   readonly ProtectStep: Readonly<Record<string, unknown>>;
   readonly Synced: Synced;
   readonly Unprotected: Unprotected;

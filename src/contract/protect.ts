@@ -4,6 +4,7 @@
  *   POST /protect/plan     ProtectOrder -> ProtectPlan       changes nothing
  *   POST /protect          ProtectOrder -> Protected         returns when all servers are ready
  *   GET  /protect          -> ProtectProgress[]              the orders that are under way
+ *   GET  /guests           -> RunningGuest[]                 the virtual machines that run here
  *   POST /unprotect        UnprotectOrder -> Unprotected
  */
 import type { ServicePort } from '../core/checks/services.ts';
@@ -13,6 +14,8 @@ import type { Protection } from './protection.ts';
 export interface ProtectOrder {
   /** The systemd units, in the order in which they start. */
   readonly units: readonly string[];
+  /** Instead of units and addresses: the name of a virtual machine that libvirt runs. */
+  readonly vm?: string | undefined;
   /** Empty if the order adds to the module that one of the units already has. */
   readonly vips: readonly string[];
   /** How clients arrive, such as `route` or `balancer:9010`. The default is `arp`. */
@@ -58,6 +61,29 @@ export interface PlannedDirectory {
   readonly volume?: { readonly store: string; readonly bytes: number };
 }
 
+/** A virtual machine that libvirt runs. */
+export interface RunningGuest {
+  readonly name: string;
+  /** The module that protects it. */
+  readonly module: string | null;
+}
+
+/** A virtual machine that is to be protected. */
+export interface PlannedGuest {
+  readonly name: string;
+  /** The replicated folder that gets its definition. */
+  readonly folder: string;
+  /** `name` is what libvirt calls the file. One that is not moved is copied. */
+  readonly files: readonly {
+    readonly name: string;
+    readonly from: string;
+    readonly to: string;
+    readonly isMoved: boolean;
+  }[];
+  /** False if a planned move shuts it down and boots it. */
+  readonly keepsMemory: boolean;
+}
+
 /** What `protect` has found, and what it would do. */
 export interface ProtectPlan {
   readonly module: string;
@@ -72,6 +98,7 @@ export interface ProtectPlan {
   readonly users: readonly string[];
   readonly ports: readonly ServicePort[];
   readonly directories: readonly PlannedDirectory[];
+  readonly guest?: PlannedGuest;
   /** Null if nothing is replicated. */
   readonly ack: 'fsync' | 'strict' | null;
   /** Describes the health gate, and then the other checks. Servers before 0.3.0 omit it. */
@@ -140,6 +167,8 @@ export interface Unprotected {
   readonly module: string;
   /** The server with the newest data of a mirror, on which its services now run. Null for a farm. */
   readonly server: string | null;
+  /** The virtual machine that the module protected. */
+  readonly guest?: string;
   /** What has been done, and what is left to the operator. */
   readonly notes: readonly string[];
 }

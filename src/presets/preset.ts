@@ -73,4 +73,10 @@ export interface Preset extends Readonly<Omit<z.infer<typeof Description>, 'file
 }
 
 /** The scripts that run when a module starts or stops its units, or becomes the secondary. */
-export const hookNames = ['before_start', 'after_start', 'after_stop', 'start_second'] as const;
+export const hookNames = [
+  'before_start',
+  'after_start',
+  'before_stop',
+  'after_stop',
+  'start_second',
+] as const;

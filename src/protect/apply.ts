@@ -101,7 +101,10 @@ async function install(
       .filter((path) => !path.includes('/')),
   };
   const archive = Buffer.from(await moduleArchive(design)).toString('base64');
-  const files = [...filesOf(app.presets, app.units, plan.vips), ...filesFor(module, app)];
+  const files = [
+    ...filesOf(app.presets, app.units, plan.vips, app.guest),
+    ...filesFor(module, app),
+  ];
   await equaliser?.beforeStart(assignment, (text) => tell('prepare', text));
   for (const node of servers) {
     tell('prepare', `installing the module on ${node}`);

@@ -10,6 +10,7 @@ import { namesUnit } from '../presets/catalogue.ts';
 import type { PresetFile } from '../presets/preset.ts';
 import { quoted, readUnits, unique } from './commands.ts';
 import { type Application, discover, type DiscoveryOrder } from './discover.ts';
+import { discoverGuest } from './guest-plan.ts';
 import { dropInName, nameFiles, type Naming, namingOf } from './host-name.ts';
 import { bootMasks } from './unit-links.ts';
 import { workersOf } from './units.ts';
@@ -52,6 +53,7 @@ export async function guestsOf(
 }
 
 export async function discoverAll({ order, services }: DiscoveryOrder): Promise<Application> {
+  if (order.vm !== undefined) return discoverGuest(order);
   const alone = await discover({ order, services });
   const guests = await guestsOf(
     [...alone.units, ...alone.everywhere],

@@ -7,6 +7,7 @@ import {
   scriptOf,
 } from '../agent/watch/service-module.ts';
 import { element, type Lines } from '../config/xml-writer.ts';
+import { guestPreset } from '../guest/names.ts';
 
 /** The gate of an application that answers no known request: a connection, or a command. */
 export type Ready = { readonly port: number; readonly addr: string } | { readonly exec: string };
@@ -22,6 +23,15 @@ export function gateXml(gate: HealthCheck, isFarm: boolean): Lines {
   const how = gate.kind === 'script' ? { path: scriptOf(gate) } : requestAttributes(gate);
   return element('ready', { kind: gate.kind, ...how, ...gateRules(isFarm, gate.kind === 'http') });
 }
+
+/** The script asks up to four questions of 5 s each. */
+export const guestGateXml = (): Lines =>
+  element('ready', {
+    kind: 'script',
+    path: scriptOf({ kind: 'script', preset: guestPreset }),
+    ...gateRules(false, false),
+    timeout: '30s',
+  });
 
 /** The script in bin/ that contains the command of `--check`. */
 export const commandFile = 'check';
@@ -57,3 +67,7 @@ export function unitMonitorXml(name: string, when: 'prim' | 'both'): Lines {
   const ident = moduleName(name, []).replaceAll('.', '-');
   return element('unit', { ident, name, when, action: 'noaction' });
 }
+
+/** Returns a monitor that moves the module to a server on which this device has a link. */
+export const linkMonitorXml = (name: string): Lines =>
+  element('intf', { ident: moduleName(name, []).replaceAll('.', '-'), name, action: 'swap' });

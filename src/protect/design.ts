@@ -11,6 +11,8 @@ import {
   commandGateXml,
   commandScript,
   gateXml,
+  guestGateXml,
+  linkMonitorXml,
   monitorsXml,
   plainGateXml,
   type Ready,
@@ -19,6 +21,7 @@ import {
 import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
+import { guestVariables } from './guest-plan.ts';
 import { nameVariables } from './host-name.ts';
 import { isWildcard } from './ports.ts';
 
@@ -65,6 +68,7 @@ export const rewritablePorts = (design: Design): ServicePort[] =>
 const paths = (name: string, all: Lines): Lines => all.flatMap((path) => element(name, { path }));
 
 function readyXml({ app, ready, checks, command }: Design): Lines {
+  if (app.guest !== undefined) return guestGateXml();
   if (command !== undefined) return commandGateXml(ready, app.mode === 'farm');
   return checks?.gate ? gateXml(checks.gate, app.mode === 'farm') : plainGateXml(ready);
 }
@@ -94,7 +98,7 @@ function mirrorXml(design: Design): Lines {
   return [
     ...element('heart', { servers: servers.join(' '), timing }, ...heartbeats, readyXml(design)),
     ...unlessEmpty(element('rfs', { async: 'none', ack: app.ack, ...exported }, ...dirs)),
-    ...element('vip', {}, element('interface_list', {}, ...interfaces)),
+    ...(app.guest ? [] : element('vip', {}, element('interface_list', {}, ...interfaces))),
   ];
 }
 
@@ -108,7 +112,7 @@ export const needsProof = ({ app, checks }: Design): boolean =>
 
 /** Nor do they know this one. */
 export const isObserved = ({ app, checks }: Design): boolean =>
-  app.units.length > 0 && checks?.isPartial === false;
+  app.units.length > 0 && app.guest === undefined && checks?.isPartial === false;
 
 function farmXml(design: Design): Lines {
   const { vips, devices, served } = design;
@@ -139,6 +143,7 @@ export function moduleXml(design: Design): string {
     monitorsXml(checks?.monitors ?? []),
     ...app.onDemand.map((name) => unitMonitorXml(name, 'prim')),
     ...app.everywhere.map((name) => unitMonitorXml(name, 'both')),
+    ...(app.guest?.uplinks ?? []).map(linkMonitorXml),
   ];
   // The command of `--check` is usually one of the application's own tools.
   const hostName = design.command === undefined ? null : app.attachments?.scope?.hostName;
@@ -147,6 +152,7 @@ export function moduleXml(design: Design): string {
   const vars = {
     ...(hostName && nameVariables(hostName)),
     SERVICES: app.units.join(' '),
+    ...(app.guest && guestVariables(app.guest)),
     ...(ready !== null && 'port' in ready && { PORT: ready.port }),
     ...(udp && { UDP_PORT: udp.port }),
     ...(replyPorts.length > 0 && { UDP_REPLY_PORTS: replyPorts.join(' ') }),

@@ -26,6 +26,7 @@ import {
   stateOf,
   tenantsOf,
 } from './directories.ts';
+import type { FoundGuest } from './guest-plan.ts';
 import { portsOf } from './ports.ts';
 import { problemsIn } from './preset-findings.ts';
 import { findUnit, withRelatives, workersOf } from './units.ts';
@@ -37,6 +38,7 @@ export interface DiscoveryOrder {
 
 export type Application = Awaited<ReturnType<typeof discover>> & {
   readonly attachments?: Attachments;
+  readonly guest?: FoundGuest;
 };
 
 const idsOf = (units: readonly Unit[]): string[] => units.map(({ id }) => id);

@@ -63,7 +63,8 @@ export class Equaliser {
   static async plan(team: Team, order: EqualiserOrder, nodes: readonly string[]) {
     const { module, install } = order;
     const made = new Equaliser(team, order);
-    for (const node of nodes) {
+    // A guest has all its files in the mirror, and libvirt gives them to its own account.
+    for (const node of order.app.guest ? [] : nodes) {
       try {
         const preview = await team.sync?.prepare(module, node, made.#scope, {
           install,

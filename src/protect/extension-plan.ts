@@ -65,7 +65,8 @@ const innerOf = ({ installed }: Repetition, { directories }: Application): strin
 
 /** Returns null if the order is for a new module. Throws HF-PROTECT-011, -024, -061, -065. */
 export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Repetition | null> {
-  const hasVips = order.vips.length > 0;
+  // A guest has addresses of its own.
+  const hasVips = order.vips.length > 0 || order.vm !== undefined;
   const means = (record: ProtectRecord, word = ''): boolean =>
     hasUnit(record, word) || (!hasVips && word === record.plan.module);
   const records = await team.local.records();

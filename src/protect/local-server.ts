@@ -34,6 +34,13 @@ import { inSubprocess } from '../system/subprocess.ts';
 import { within } from '../system/time-limit.ts';
 import { run, systemctl } from './commands.ts';
 import { ExtensionSteps } from './extension-steps.ts';
+import {
+  adoptGuest,
+  forgetGuest,
+  makeGuestFolders,
+  reloadLibvirt,
+  resumeGuest,
+} from './guest-files.ts';
 import { installNameLibrary, isNameFile } from './host-name.ts';
 import { filledIn, formerTexts, restoreFiles, writeFiles } from './preset-files.ts';
 import { type ProtectRecord, recordKind, type UnitStates } from './record.ts';
@@ -106,7 +113,8 @@ async function relink({ links }: ProtectRecord): Promise<void> {
   for (const { path, target } of links) if (!existsSync(path)) await symlink(target, path);
 }
 
-async function reloadFor({ files, links, keptLinks = [] }: ProtectRecord): Promise<void> {
+async function reloadFor({ plan, files, links, keptLinks = [] }: ProtectRecord): Promise<void> {
+  if (plan.guest !== undefined) await reloadLibvirt();
   if (files.length + links.length + keptLinks.length > 0) await run('systemctl', 'daemon-reload');
 }
 
@@ -159,6 +167,7 @@ export class LocalServer {
         ignored: config?.inspect?.ignored ?? [],
         compared: config?.inspect?.compared ?? [],
         ack: config?.rfs?.ack ?? null,
+        vars: config?.user?.vars ?? {},
         timing: config?.heart?.timing ?? null,
         readyPort: config?.ready?.port || null,
         readyPath: config?.ready?.path ?? null,
@@ -378,8 +387,9 @@ export class LocalServer {
   }
 
   async #start(record: ProtectRecord): Promise<void> {
-    const { module, mode, servers, units } = record.plan;
+    const { module, mode, servers, units, guest } = record.plan;
     await systemctl('stop', await withHelpers(units));
+    if (guest !== undefined && servers[0] === this.#agent.node) await adoptGuest(guest);
     if (dirsOf(record).length > 0) refuseHolders(module, await searchHolders(dirsOf(record)));
     if (mode === 'farm') await this.#agent.command(module, 'start');
     else if (servers[0] === this.#agent.node) await this.#lead(record);
@@ -403,6 +413,7 @@ export class LocalServer {
 
   async #follow(record: ProtectRecord): Promise<void> {
     await createMissing(record.folders);
+    if (record.plan.guest !== undefined) makeGuestFolders(record.plan.guest);
     for (const store of storesOf(record)) makeFolders(store, 0o700);
     if (record.aside?.isReplaced !== true) {
       const folder = record.aside?.folder ?? quarantineName(Date.now());
@@ -445,6 +456,7 @@ export class LocalServer {
     const dirs = dirsOf(record).join(', ');
     const copies = plan.directories.map(({ path, volume }) => volume?.store ?? path).join(', ');
     const isKeeper = ending?.keeper === node;
+    if (plan.guest !== undefined && !isKeeper) await forgetGuest(plan.guest);
     const isAsBefore = !isKeeper && (dirs === '' || (await this.#returnFiles(record)));
     const name = record.jobs?.hostName?.name ?? hostname();
     const notes: string[] = [];
@@ -484,7 +496,8 @@ export class LocalServer {
       everywhere.filter((unit) => !before.active.includes(unit)),
     );
     if (record.files.length > 0) await systemctl('try-restart', everywhere);
-    if (isKeeper) notes.push(...(await this.#resume(record, record.serving)));
+    if (isKeeper && plan.guest !== undefined) notes.push(...(await resumeGuest(plan.guest)));
+    else if (isKeeper) notes.push(...(await this.#resume(record, record.serving)));
     else if (isAsBefore) {
       const copy =
         copies !== '' && record.aside !== null && ending?.copy === 'quarantined'

@@ -13,6 +13,7 @@ import type { Volume } from '../config/volumes.ts';
 import type { RunningService } from '../contract/agent.ts';
 import { clientCommand, type ProtectOrder, type ProtectPlan } from '../contract/protect.ts';
 import { type ErrorRecord, HoldfastError } from '../errors.ts';
+import { guestPreset } from '../guest/names.ts';
 import { checkModuleName } from '../module/name.ts';
 import type { VolumePlace } from '../native/volume.ts';
 import { inSubprocess } from '../system/subprocess.ts';
@@ -37,6 +38,7 @@ import {
   wildcardUdpPorts,
 } from './design.ts';
 import { Equaliser } from './equalise.ts';
+import { describeGuest, withAnswers, withGuestUnit } from './guest-plan.ts';
 import { doubts, obstaclesOn } from './obstacles.ts';
 import {
   isFixed,
@@ -82,7 +84,8 @@ export const hasUnit = ({ names, plan }: ProtectRecord, unit: string): boolean =
   [...names, ...plan.units].map(plain).includes(plain(unit));
 
 /** Accepts an order as people write it. Throws HF-PROTECT-006. */
-export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string): ProtectOrder {
+export function tidied(given: ProtectOrder, cluster: ClusterConfig, node: string): ProtectOrder {
+  const order = given.vm === undefined ? given : withGuestUnit(given);
   if (order.module !== undefined) checkModuleName(order.module);
   if (order.arrival !== undefined) parseArrival(order.arrival);
   if (order.farm === true && order.dirs?.length)
@@ -121,7 +124,7 @@ export function tidied(order: ProtectOrder, cluster: ClusterConfig, node: string
     ...(volumes.length > 0 && { dirs: unique([...volumes, ...(order.dirs ?? [])]) }),
     health,
     check,
-    port: order.port ?? request?.port,
+    port: order.vm === undefined ? (order.port ?? request?.port) : undefined,
     units,
     vips: unique(vips),
     servers,
@@ -150,11 +153,17 @@ export async function existingPlan(
   const isAsOrdered = (dir: string) => (one: Volume) =>
     one.dir === meantBy(dir) && (parseVolumeSize(order.volumeSize ?? '') ?? 0) <= one.bytes;
   const volumes = order.volumes?.length ? order.volumes : installed.volumes.map(({ dir }) => dir);
+  const { GUEST_CHECK, GUEST_HEALTH } = installed.vars;
+  const hasSameCheck =
+    order.vm === undefined
+      ? (order.check === undefined || commandScript(order.check) === script) &&
+        (order.health === undefined || parseHealth(order.health)?.path === readyPath)
+      : (order.check ?? GUEST_CHECK) === GUEST_CHECK &&
+        (order.health ?? GUEST_HEALTH) === GUEST_HEALTH;
   const isSame =
+    hasSameCheck &&
     (order.volumeSize === undefined || volumes.length > 0) &&
     withArrival(xml, order.arrival) === xml &&
-    (order.check === undefined || commandScript(order.check) === script) &&
-    (order.health === undefined || parseHealth(order.health)?.path === readyPath) &&
     ignored.every((path) => isWithin(path, installed.ignored)) &&
     (timing === null || (order.timing ?? timing) === timing) &&
     (readyPort === null || (order.port ?? readyPort) === readyPort) &&
@@ -267,7 +276,7 @@ const bytesOf = ([here]: readonly ServerSurvey[]): number =>
 
 function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): string[] {
   const [first, second] = servers;
-  const units = app.units.join(', ');
+  const units = app.guest ? '' : app.units.join(', ');
   const bytes = bytesOf(surveys);
   const restart =
     app.mode === 'farm'
@@ -279,11 +288,12 @@ function stepsOf({ app, servers }: Design, surveys: readonly ServerSurvey[]): st
         (name) => `Remove the module ${name}, which only watches it on ${one.node}.`,
       ),
     ),
-    ...filesOf(app.presets, app.units).map(
+    ...filesOf(app.presets, app.units, [], app.guest).map(
       ({ path, unless }) =>
         `Write ${path}${unless === undefined ? '' : ', unless that setting has been made'}.`,
     ),
     ...volumeSteps(app.directories),
+    ...(app.guest ? describeGuest(app.guest, servers).steps : []),
     ...app.everywhere.map((unit) => `Enable and restart ${unit} on both servers.`),
     ...(units === ''
       ? []
@@ -401,6 +411,11 @@ async function withChecks(
   services: readonly RunningService[],
   older: readonly string[],
 ) {
+  if (design.app.guest !== undefined) {
+    const gate = { kind: 'script', preset: guestPreset } as const;
+    const checks = { isPartial: false, gate, monitors: [] };
+    return { design: { ...design, checks }, refusals: [], notes: [] };
+  }
   const wish = health === undefined ? null : parseHealth(health);
   const { gate, monitors, refusals, unchecked } = await chooseChecks(
     {
@@ -451,8 +466,10 @@ export async function surveyAll(
 ) {
   const { units, directories, needed, compared, ignored } = app;
   const question = {
-    units: [...units, ...app.everywhere],
-    presets: app.presets.map(({ name }) => name),
+    // The unit of a guest does not exist yet.
+    ...(app.guest
+      ? { units: [], presets: [], guest: app.guest.surveyed }
+      : { units: [...units, ...app.everywhere], presets: app.presets.map(({ name }) => name) }),
     port,
     directories,
     ...(volumes.length > 0 && { volumes }),
@@ -484,7 +501,8 @@ async function surveyNew(team: Team, order: ProtectOrder, outline: Design) {
   );
   // `strict` would only slow a volume down.
   const ack = volumes.length > 0 && volumes.length === directories.length ? 'fsync' : found.ack;
-  const app: Application = { ...found, directories, ack };
+  const guest = found.guest && withAnswers(found.guest, surveyed.surveys);
+  const app: Application = { ...found, directories, ack, ...(guest && { guest }) };
   return { ...surveyed, app };
 }
 
@@ -519,6 +537,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   if (taken.includes(module)) throw wrongValue(module, 'a name that no module has');
   const errors = [...obstaclesOf(design, cluster), ...arrivalObstacles(design, older, services)];
   const attachments = describeAttachments(module, design.app);
+  const guest = app.guest && describeGuest(app.guest, servers);
   const xml = moduleXml(design);
   // Under the name of a module of `watch`, the draft would count as a change of that module.
   const draft = moduleName(module, installed);
@@ -535,6 +554,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
   for (const node of errors.length === 0 ? servers : [])
     reviews.push(await review(team, node, draft, xml));
   errors.push(
+    ...(guest?.obstacles ?? []),
     ...expected.flatMap((one) => obstaclesOn(app, here, one)),
     ...surveys.flatMap((one) => volumeObstacles(directories, one)),
     ...(app.doubts ?? []).map(
@@ -560,7 +580,8 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
       ...(volume && { volume }),
     })),
     ack: directories.length === 0 ? null : app.ack,
-    checks: checksOf(design),
+    ...(guest && { guest: guest.planned }),
+    checks: guest?.checks ?? checksOf(design),
     ...(client !== undefined && { client: clientCommand(client, vips[0] ?? '', port ?? 'PORT') }),
     steps: [
       ...equaliser.steps,
@@ -570,6 +591,7 @@ export async function planFor(team: Team, order: ProtectOrder): Promise<Planned>
     ],
     notes: [
       ...arrivalNotes(design, module),
+      ...(guest?.notes ?? []),
       ...notesOf(design),
       ...replyNotes({ ...design, rewritesReplies: surveys.every((one) => one.rewritesReplies) }),
       ...attachments.notes,

@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { ClusterConfig } from '../config/model.ts';
-import type { ProtectPlan } from '../contract/protect.ts';
+import type { PlannedGuest, ProtectPlan } from '../contract/protect.ts';
 import type { Preset, PresetFile } from '../presets/preset.ts';
 import { packageBase, packageRoot } from '../system/version.ts';
 import {
@@ -22,6 +22,7 @@ export function filesOf(
   presets: readonly Preset[],
   units: readonly string[],
   vips: readonly string[] = [],
+  guest?: Pick<PlannedGuest, 'name' | 'folder'>,
 ): PresetFile[] {
   const settings = presets.flatMap((one) => one.unitSettings ?? []);
   const dropIns = units
@@ -30,10 +31,13 @@ export function filesOf(
       path: `/etc/systemd/system/${unit}.d/holdfast.conf`,
       text: `[Service]\n${settings.join('\n')}\n`,
     }));
+  const withGuest = (text: string): string =>
+    guest ? text.replaceAll('%GUEST%', guest.name).replaceAll('%FOLDER%', guest.folder) : text;
   // This is filled in here, because a server of an earlier version would not do it.
   return [...presets.flatMap((one) => one.files ?? []), ...dropIns].map((file) => ({
     ...file,
-    text: file.text.replaceAll('%VIPS%', vips.join(' ')),
+    path: withGuest(file.path),
+    text: withGuest(file.text).replaceAll('%VIPS%', vips.join(' ')),
   }));
 }
 
@@ -94,6 +98,10 @@ export async function filledIn(
         .replaceAll('%VIP%', vips[0] ?? '')
         .replaceAll('%PEER%', peer)
         .replaceAll('%HOLDFAST%', packageBase === null ? packageRoot : `${packageBase}/current`)
+        .replaceAll(
+          '%NODE%',
+          packageBase === null ? process.execPath : `${packageBase}/current/bin/node`,
+        )
         .replaceAll('%DEVICE%', device),
     });
   }

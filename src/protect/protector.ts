@@ -13,11 +13,13 @@ import type {
   ProtectOrder,
   ProtectPlan,
   ProtectProgress,
+  RunningGuest,
   Unprotected,
   UnprotectOrder,
 } from '../contract/protect.ts';
 import type { Protection } from '../contract/protection.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
+import { activeGuests } from '../guest/virsh.ts';
 import { Turns } from '../system/keyed-queue.ts';
 import type { Paths } from '../system/paths.ts';
 import { apply, type Attempt } from './apply.ts';
@@ -78,6 +80,15 @@ export class Protector {
       const copy = totalBytes === null ? null : { sentBytes, leftBytes: totalBytes - sentBytes };
       return { module, step: phase as ProtectProgress['step'], text, copy };
     });
+  }
+
+  async guests(): Promise<RunningGuest[]> {
+    const records = await this.#team.local.records();
+    // Most servers have no libvirt.
+    return (await activeGuests().catch(() => [])).map((name) => ({
+      name,
+      module: records.find(({ plan }) => plan.guest?.name === name)?.plan.module ?? null,
+    }));
   }
 
   step(step: Step) {
@@ -204,7 +215,8 @@ export class Protector {
     const { local, agent } = this.#team;
     const records = await local.records();
     const record =
-      records.find(({ plan }) => plan.module === name) ?? records.find((one) => hasUnit(one, name));
+      records.find(({ plan }) => plan.module === name) ??
+      records.find((one) => hasUnit(one, name) || one.plan.guest?.name === name);
     if (record === undefined) {
       const other = (await local.modules()).find(
         (one) =>
@@ -235,12 +247,18 @@ export class Protector {
         .finally(() => this.#deployer.settleSoon());
     });
     this.#deployer.record(module, 'unprotect has given its services back to systemd');
-    if (backup === undefined) return { changed, module, server, notes };
+    const result = {
+      changed,
+      module,
+      server,
+      ...(record.plan.guest && { guest: record.plan.guest.name }),
+    };
+    if (backup === undefined) return { ...result, notes };
     const ended = [
       `It is no longer backed up. Its backups stay in ${backup.repository}.`,
       `\`holdfast backup password ${backup.repository}\` shows their password.`,
     ];
-    return { changed, module, server, notes: [...notes, ...ended] };
+    return { ...result, notes: [...notes, ...ended] };
   }
 
   async #extend(again: Repetition, attempt: Attempt, operation: OperationHandle) {

@@ -19,6 +19,7 @@ import { isOwn, ownPresets, readPresets } from '../presets/catalogue.ts';
 import { checksumOf } from '../presets/module-files.ts';
 import { linesOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
+import { SurveyedGuest, surveyGuest } from './guest-plan.ts';
 import { problemsIn } from './preset-findings.ts';
 import { SurveyedVolume, surveyVolume } from './volume-plan.ts';
 
@@ -30,6 +31,7 @@ export const SurveyOrder = z.object({
   port: z.int().optional(),
   directories: z.array(z.object({ path: z.string(), given: z.string(), source: z.string() })),
   volumes: z.array(SurveyedVolume).readonly().optional(),
+  guest: SurveyedGuest.optional(),
   needed: texts,
   compared: texts,
   ignored: texts,
@@ -122,11 +124,13 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
   const dirs = directories.map(({ path }) => path);
   // A measurement ends at the mount of a directory that is already replicated.
   const inner = order.replicated.filter((dir) => dirs.some((one) => dir.startsWith(`${one}/`)));
-  const measured = order.owners === null ? [...dirs, ...inner] : [];
+  const measured = order.owners === null && order.guest === undefined ? [...dirs, ...inner] : [];
   const contents = await Promise.all(measured.map((dir) => contentsOf(dir)));
   const bytesIn = (dir: string): number =>
+    order.guest?.bytes[dir] ??
     contents.reduce((sum, { path, bytes }) => sum + (isWithin(path, [dir]) ? bytes : 0), 0);
-  const findings = await askPresets(order);
+  const guest = order.guest && (await surveyGuest(order.guest, order.owners === null));
+  const findings = guest ? [guest.finding] : await askPresets(order);
   const ofPresets = findings.flatMap(({ volumes = [] }) => volumes);
   // The numbers in a container's files do not mean the accounts of its server.
   const owned = contents.filter(({ path }) => !ofPresets.includes(path));
@@ -165,6 +169,7 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
     places: directories.map((one) => placeOf(one, bytesIn(one.path))),
     ...(contents.length > 0 && { contents }),
     ...(volumes.length > 0 && { volumes }),
+    ...(guest && { guest }),
     problems: [...(await problemsOf(order, order.replicated)), ...findings.flatMap(problemsIn)],
   };
 }

@@ -247,6 +247,7 @@ const programs = {
   'aside-child': 'subprocess-main.js',
   console: 'console/main.js',
   'directory-child': 'arbiter/directory-child.js',
+  guest: 'guest/main.js',
   'holdfast-main': 'cli/main.js',
   'may-remove': 'cli/may-remove-main.js',
   'old-node': 'native/old-node.js',

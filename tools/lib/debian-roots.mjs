@@ -3,6 +3,7 @@
  * `bare` is the smallest Debian 12 that boots with systemd; `applications` also has nginx, PostgreSQL and needrestart.
  * `trixie` is the smallest Debian 13 with nginx; `trixie-applications` also has those of all presets.
  * `bookworm-docker` and `trixie-docker` have Docker, and the programs from which the tests make images.
+ * `bookworm-libvirt` has libvirt, and `guest` holds the kernel and the disk of a Debian guest with PostgreSQL.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -100,6 +101,53 @@ derive bookworm "$1/bare" "$1/bookworm-docker" $both
 derive trixie "$1/trixie" "$1/trixie-docker" $both docker-cli
 `;
 
+/** The guest takes its address from the kernel's command line. With `init=/quick`, it boots without systemd. */
+const libvirt = `${derive}
+derive bookworm "$1/bare" "$1/bookworm-libvirt" dnsmasq-base libbpf1 libvirt-clients libvirt-daemon-system \\
+  nftables ovmf qemu-system-x86 qemu-utils restic swtpm swtpm-tools
+root=$1/guest-root guest=$1/guest
+derive bookworm "$1/bare" "$root" busybox linux-image-cloud-amd64 postgresql qemu-guest-agent udev
+cd "$root"
+cat > network <<'END'
+#!/bin/sh
+modprobe virtio_net
+ip address add "$(sed 's/.*address=//; s/ .*//' /proc/cmdline)" dev eth0
+ip link set eth0 up
+END
+cat > quick <<'END'
+#!/bin/sh
+export PATH=/usr/sbin:/usr/bin
+/network
+modprobe -a virtio_console efivarfs button evdev
+mount -t efivarfs efivarfs /sys/firmware/efi/efivars
+mkdir /dev/shm; mount -t tmpfs shm /dev/shm; install -d -o postgres /run/postgresql
+busybox nc -ll -p 23 -e /bin/sh &
+busybox httpd -h /etc
+mkdir -p /etc/acpi/PWRF; printf '#!/bin/sh\\nbusybox poweroff -f' > /etc/acpi/PWRF/00000080; chmod +x /etc/acpi/PWRF/*
+busybox acpid
+rm -f /var/lib/postgresql/15/main/postmaster.pid
+setpriv --reuid postgres --regid postgres --init-groups /usr/lib/postgresql/15/bin/postgres -D /etc/postgresql/15/main &
+while :; do sleep 1000; done
+END
+chmod +x network quick
+printf '%s\\n' [Service] Type=oneshot ExecStart=/network [Install] WantedBy=multi-user.target > etc/systemd/system/address.service
+echo 'host all all all trust' >> etc/postgresql/15/main/pg_hba.conf
+printf '%s\\n' "listen_addresses = '*'" 'ssl = off' 'shared_buffers = 16MB' 'recovery_init_sync_method = syncfs' \\
+  > etc/postgresql/15/main/conf.d/guest.conf
+echo MODULES=list > etc/initramfs-tools/conf.d/guest
+printf '%s\\n' virtio_pci virtio_blk >> etc/initramfs-tools/modules
+inside "$root" sh -ec 'systemctl enable address; systemctl mask getty.target timers.target; update-initramfs -u'
+rm -rf "$guest" usr/share/doc usr/share/locale usr/share/man usr/lib/*/libLLVM* usr/lib/*/libz3* usr/lib/postgresql/*/lib/bitcode
+mkdir "$guest"
+mv boot/vmlinuz-* "$guest/kernel"
+mv boot/initrd.img-* "$guest/initrd"
+mkfs.ext4 -q -d . "$1/bookworm-libvirt/tmp/raw" 1G
+inside "$1/bookworm-libvirt" qemu-img convert -O qcow2 /tmp/raw /tmp/debian.qcow2
+mv "$1/bookworm-libvirt/tmp/debian.qcow2" "$guest"
+cd /
+rm -r "$root" "$1/bookworm-libvirt/tmp/raw"
+`;
+
 export const rootsFolder = resolve(
   process.env['HOLDFAST_DEBIAN_ROOTS'] || join(root, 'build/debian-roots'),
 );
@@ -139,4 +187,9 @@ export function dockerRoots() {
   debianRoots();
   trixieRoot();
   makeOnce('Docker', docker, 'made-docker');
+}
+
+export function libvirtRoots() {
+  debianRoots();
+  makeOnce('libvirt', libvirt, 'made-libvirt');
 }

@@ -15,7 +15,7 @@ import { quietly, root } from './step.mjs';
 
 const engines = [
   ...['beat.node', 'capture.node', 'filter.node', 'link.node', 'process.node'],
-  ...['farm.bpf.o', 'farm_conntrack.bpf.o', 'tunnel.bpf.o', 'filter_bench.bpf.o'],
+  ...['farm.bpf.o', 'farm_conntrack.bpf.o', 'tunnel.bpf.o', 'guest.bpf.o', 'filter_bench.bpf.o'],
   ...['holdfastd', 'holdfast-probe', 'holdfast-replica', 'holdfast-witness'],
   ...['holdfast-observer', 'observer.bpf.o'],
   ...['holdfast-mosquitto.so', 'holdfast-host-name.so', 'lab_tool', 'replica_tool'],
@@ -100,7 +100,7 @@ const launcher = (name) => `#!/bin/sh
 import './${name}.js';
 `;
 
-/** Bundles the benchmarks, which a checkout runs with all of node_modules. `faults` and `rest` are made of tests, and stay out. */
+/** Bundles the benchmarks, which a checkout runs with all of node_modules. Those that are made of tests stay out. */
 function bundleBenchmarks(folder) {
   const scripts = readdirSync(join(root, 'dist/bench/resync')).filter((file) =>
     file.endsWith('.js'),
@@ -110,6 +110,7 @@ function bundleBenchmarks(folder) {
     ...[
       ...bundleOptions,
       '--external:./dist/bench/faults.js',
+      '--external:./dist/bench/guest-move.js',
       '--external:./dist/bench/rest.js',
       `--outdir=${folder}`,
     ],

@@ -58,6 +58,7 @@ export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${
 export const needsFirstVersion = needsRelease('firstVersion');
 export const needsTrixieApplications = (file) => mentions(file, /\/trixie-host\.ts'/);
 export const needsDocker = (file) => file.startsWith('test/package/docker');
+export const needsLibvirt = (file) => file.startsWith('test/package/guest');
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 
@@ -74,7 +75,8 @@ export function shares() {
     .map((name) => testFiles(['package']).filter(needsRelease(name)));
   const presets = testFiles(['package']).filter(needsTrixieApplications);
   const docker = testFiles(['package']).filter(needsDocker);
-  const apart = [...library, ...updates.flat(), ...presets, ...docker];
+  const guests = testFiles(['package']).filter(needsLibvirt);
+  const apart = [...library, ...updates.flat(), ...presets, ...docker, ...guests];
   const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
   const plain = long.filter((file) => !sanitizerOf(file));
   const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
@@ -87,6 +89,7 @@ export function shares() {
     ['test-package.mjs', ...library],
     ['test-package.mjs', ...presets],
     ['test-package.mjs', ...docker],
+    ['test-package.mjs', ...guests],
     ...updates.map((files) => ['test-package.mjs', ...files]),
   ];
 }

@@ -193,6 +193,15 @@ void show_container() {
               mknod("dev/tty", S_IFCHR | 0666, makedev(5, 0)) == 0,
           "creating terminals");
   mount_new("devpts", view + "/dev/pts", MS_NOSUID | MS_NOEXEC, "ptmxmode=0666,mode=0620,gid=5");
+  // A virtual machine needs these two, and neither leads to anything of the server.
+  require(mkdir("dev/net", 0755) == 0, "creating /dev/net");
+  for (const std::string name : {"dev/kvm", "dev/net/tun"}) {
+    struct stat is;
+    if (stat(("/" + name).c_str(), &is) != 0 || !S_ISCHR(is.st_mode)) continue;
+    require(mknod(name.c_str(), is.st_mode, is.st_rdev) == 0 &&
+                chown(name.c_str(), is.st_uid, is.st_gid) == 0,
+            name);
+  }
 }
 
 /** Makes the view the root, and lets go of all mounts of the server. */

@@ -14,6 +14,7 @@ import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Beat, BeatConfig, BeatModule } from '../../native/beat.ts';
 import { nameKey } from '../../native/beat-commands.ts';
 import { bucketOfHost, type Filter, type OpenFilterOptions } from '../../native/filter.ts';
+import { pinLeases } from '../../native/guest-guard.ts';
 import type { Link, LinkAddress } from '../../native/link.ts';
 import { type DeviceUpkeep, FarmDevice } from './device.ts';
 import { Links } from './interfaces.ts';
@@ -134,6 +135,16 @@ export class Fabric {
     if (slot >= leaseSlotCount) throw new HoldfastError('HF-AGENT-011', { max: leaseSlotCount });
     this.#slots.set(module, slot);
     return slot;
+  }
+
+  /** Makes the heartbeat thread write the leases, even if no filter reads them. */
+  keepLeases(): void {
+    const { pinDir } = this.#options;
+    if (existsSync(join(pinDir, 'leases'))) return;
+    // A filter that has lost its pins puts its own map there.
+    this.lookAfter();
+    pinLeases(pinDir);
+    this.#configureBeat();
   }
 
   releaseSlot(module: string): void {

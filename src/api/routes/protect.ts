@@ -11,7 +11,8 @@ import { checked } from '../validation.ts';
 
 const texts = z.array(z.string().min(1).max(4096)).max(64);
 const Order = z.strictObject({
-  units: texts.min(1),
+  units: texts,
+  vm: z.string().max(4096).optional(),
   vips: texts,
   arrival: z.string().max(4096).optional(),
   dirs: texts.optional(),
@@ -57,6 +58,7 @@ export function protectRoutes({ protector, agent, serverPaths = paths() }: Route
       body: Order,
       shown: [
         'units',
+        'vm',
         'vips',
         'arrival',
         'dirs',
@@ -79,6 +81,15 @@ export function protectRoutes({ protector, agent, serverPaths = paths() }: Route
       summary: 'The progress of the orders to protect that this server is carrying out',
       answer: 'ProtectProgress[]',
       handle: () => json(protector?.progress() ?? []),
+    },
+    {
+      method: 'GET',
+      path: '/guests',
+      role: 'monitor',
+      summary:
+        'The virtual machines that libvirt runs on this server, with the modules that protect them',
+      answer: 'RunningGuest[]',
+      handle: async () => json(await service().guests()),
     },
     route({
       method: 'POST',

@@ -31,7 +31,16 @@ interface ProtectOptions
   extends CommonOptions,
     Pick<
       ProtectOrder,
-      'farm' | 'servers' | 'port' | 'health' | 'check' | 'preset' | 'timing' | 'ignore' | 'install'
+      | 'vm'
+      | 'farm'
+      | 'servers'
+      | 'port'
+      | 'health'
+      | 'check'
+      | 'preset'
+      | 'timing'
+      | 'ignore'
+      | 'install'
     > {
   readonly arrival?: string;
   readonly vip?: readonly string[];
@@ -66,12 +75,15 @@ export function protectCommands(program: Command, run: Run): void {
   const command = withJson(
     program
       .command('protect')
-      .description('turn services that run on this server into a mirror or a farm'),
+      .description(
+        'turn services or a virtual machine that run on this server into a mirror or a farm',
+      ),
   )
     .argument(
-      '<units...>',
+      '[units...]',
       'the systemd units of one application, in the order in which they start',
     )
+    .option('--vm <guest>', 'protect this virtual machine of libvirt instead of units')
     .option(
       '--vip <addresses>',
       'free addresses for the clients, separated by commas; not needed to add to a module',
@@ -103,9 +115,14 @@ export function protectCommands(program: Command, run: Run): void {
     .option('-m, --module <name>', 'a name for the new module (default: that of the first unit)')
     .option('--install', 'install the packages and locales that the other servers lack')
     .option('--dry-run', 'only print the plan');
-  act(run, command, (options: ProtectOptions, units) =>
-    protect(run.io, options, units as unknown as readonly string[]),
-  );
+  act(run, command, (options: ProtectOptions, words) => {
+    const units = words as unknown as readonly string[];
+    if (units.length === 0 && options.vm === undefined)
+      command.error("error: missing required argument 'units'", {
+        code: 'commander.missingArgument',
+      });
+    return protect(run.io, options, units);
+  });
 
   const undo = withJson(
     program
@@ -119,7 +136,9 @@ export function protectCommands(program: Command, run: Run): void {
     if (json === true) return printJson(run.io, result);
     const { changed, module, server, notes } = result;
     const where =
-      server === null ? '' : `; the application runs on ${server}, without the virtual IP`;
+      server === null
+        ? ''
+        : `; the application runs on ${server}${result.guest ? '' : ', without the virtual IP'}`;
     const head = changed
       ? `${module} is removed${where}`
       : `${module} is not protected: nothing was changed`;
@@ -212,5 +231,6 @@ function planText(plan: ProtectPlan): string {
   const rows = Object.entries(facts).flatMap(([label, values]) =>
     values.map((value, at) => `  ${(at === 0 ? label : '').padEnd(13)}${value}\n`),
   );
-  return `${plan.module}: a ${plan.mode} on ${plan.servers.join(', ')} at ${plan.vips.join(', ')}\n${rows.join('')}`;
+  const whose = plan.guest ? `for the guest ${plan.guest.name}` : `at ${plan.vips.join(', ')}`;
+  return `${plan.module}: a ${plan.mode} on ${plan.servers.join(', ')} ${whose}\n${rows.join('')}`;
 }

@@ -21,7 +21,7 @@ interface Purpose {
 const purposes: readonly Purpose[] = [
   {
     title: 'Protect a running service from the failure of its server',
-    text: 'Holdfast finds its ports and its data, and prepares another server to take over.',
+    text: 'Holdfast finds its ports and its data, and prepares another server to take over. It can also be a whole virtual machine.',
     choices: [['protect', 'Protect a service']],
   },
   {

@@ -184,8 +184,10 @@ export class AutomaticMirrors {
     mirror: MirrorPorts,
     confirmed: MirrorVipPorts['confirmed'],
   ): MirrorVip | null {
-    if (config.vip === null) return null;
     const { fabric, me, node, alert, clusterOf } = this.#options;
+    // The network of a virtual machine depends on the lease, as a virtual IP does.
+    if (config.user?.vars['GUEST_FOLDER'] !== undefined) fabric.keepLeases();
+    if (config.vip === null) return null;
     return new MirrorVip(config, {
       me,
       devices: fabric.devicesFor(config, node, clusterOf(config.name).lans),

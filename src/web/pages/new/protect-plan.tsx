@@ -20,7 +20,7 @@ function findings(plan: ProtectPlan): readonly Fact[] {
     ['Module', `${module}, a ${mode} on ${list(servers, Infinity)}`],
     ['Preset', plan.preset ?? ''],
     ['Virtual IP', plan.vips.join(', ')],
-    ['Services', plan.units.join(', ')],
+    plan.guest ? ['Virtual machine', plan.guest.name] : ['Services', plan.units.join(', ')],
     ['Users', plan.users.join(', ')],
     ['Ports', ports.map(({ port, protocol }) => `${port}/${protocol}`).join(', ')],
     ...directories.map(({ path, source }): Fact => ['Directory', `${path} (${source})`]),

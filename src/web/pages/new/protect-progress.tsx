@@ -11,6 +11,7 @@ import { Trial } from './clients.tsx';
 import { Risks } from '../../parts/risks.tsx';
 import { protectionOf, verdictWords } from '../../words.ts';
 import { NoChannel } from './begin.tsx';
+import { titleOf } from './guests.tsx';
 
 interface Followed {
   readonly node: string;
@@ -63,7 +64,7 @@ export function Protecting(followed: Followed) {
   if (operation?.error) {
     return (
       <div class="steps">
-        <h1 tabIndex={-1}>{unit} could not be protected</h1>
+        <h1 tabIndex={-1}>{titleOf(unit)} could not be protected</h1>
         <Notice>
           <RecordText record={operation.error} />
         </Notice>
@@ -78,7 +79,7 @@ export function Protecting(followed: Followed) {
   const { sentBytes = 0, leftBytes = 0 } = progress?.copy ?? {};
   return (
     <div class="steps">
-      <h1 tabIndex={-1}>Protecting {unit}</h1>
+      <h1 tabIndex={-1}>Protecting {titleOf(unit)}</h1>
       {trouble === 'forgotten' ? (
         <Notice tone="warn">
           <p>
@@ -113,10 +114,17 @@ function Verdict({ module, plan, protection }: Protected) {
         {module} is {verdict === undefined ? 'running' : verdictWords[verdict].toLowerCase()}
       </h1>
       <Notice tone={verdict === 'protected' ? 'good' : 'warn'}>
-        <p>
-          Clients connect to <b>{list(plan.vips)}</b>, whichever server answers.{' '}
-          <code>holdfast unprotect {module}</code> gives the service back to systemd.
-        </p>
+        {plan.guest === undefined ? (
+          <p>
+            Clients connect to <b>{list(plan.vips)}</b>, whichever server answers.{' '}
+            <code>holdfast unprotect {module}</code> gives the service back to systemd.
+          </p>
+        ) : (
+          <p>
+            The guest keeps its addresses, whichever server runs it.{' '}
+            <code>holdfast unprotect {module}</code> gives it back to libvirt.
+          </p>
+        )}
       </Notice>
       {plan.client !== undefined && <Trial command={plan.client} />}
       <NoChannel />

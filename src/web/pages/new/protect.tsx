@@ -1,4 +1,5 @@
 /** Protects a running service: chooses it, asks for its address, and shows the plan before anything changes. */
+import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import type { RunningService } from '../../../contract/agent.ts';
 import type { Operation } from '../../../contract/answers/operation.ts';
@@ -11,6 +12,7 @@ import { go, link } from '../../lib/route.ts';
 import { ErrorNotice, Notice } from '../../parts/notice.tsx';
 import { ArrivalFields } from './arrival.tsx';
 import { Field, type FieldText } from './field.tsx';
+import { Guests, guestIn, titleOf } from './guests.tsx';
 import { Plan } from './protect-plan.tsx';
 import { Protecting } from './protect-progress.tsx';
 import { OnServer, Services, shortName } from './services.tsx';
@@ -30,7 +32,12 @@ export function Protect({ parts }: { readonly parts: readonly string[] }) {
         Choose it on the server that has its data. You see the plan before anything changes.
       </p>
       <OnServer>
-        {(at) => <Services key={at} node={at} action={(service) => choice(at, service)} />}
+        {(at) => (
+          <Fragment key={at}>
+            <Services node={at} action={(service) => choice(at, service)} />
+            <Guests node={at} />
+          </Fragment>
+        )}
       </OnServer>
     </>
   );
@@ -137,16 +144,33 @@ const advanced = [
   'install',
 ] as const;
 
+/** A virtual machine has its own addresses, and all its files move. */
+const guestFields: Partial<Record<Setting, FieldText>> = {
+  health: {
+    ...fields.health,
+    help: "Without a guest agent: a URL with the guest's address that answers while it works.",
+  },
+  check: {
+    ...fields.check,
+    help: 'Instead of a page: a command for the host, such as a ping to the guest.',
+  },
+  module: { ...fields.module, help: 'By default, that of the guest.' },
+  timing: fields.timing,
+};
+
 /** Throws a Refusal for what the API would reject only in technical terms. */
 function orderOf(unit: string, servers: readonly string[], draft: Draft): ProtectOrder {
   const items = (text: string) => text.split(',').flatMap((item) => item.trim() || []);
   const port = draft.port.trim();
-  if (items(draft.vips).length === 0) throw new Refusal(400, { message: 'Fill in "Virtual IP".' });
+  const vm = guestIn(unit);
+  if (vm === undefined && items(draft.vips).length === 0)
+    throw new Refusal(400, { message: 'Fill in "Virtual IP".' });
   if (!/^([1-9]\d*)?$/.test(port) || Number(port) > 65_535) {
     throw new Refusal(400, { message: 'The port must be a number from 1 to 65535.' });
   }
   return {
-    units: [unit, ...items(draft.units)],
+    units: vm === undefined ? [unit, ...items(draft.units)] : [],
+    vm,
     vips: items(draft.vips),
     arrival: draft.arrival || undefined,
     dirs: items(draft.dirs),
@@ -190,10 +214,11 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
     });
     go(link('new', 'protect', node, unit, module, id));
   };
+  const isGuest = guestIn(unit) !== undefined;
   const field = (name: Setting) => (
     <Field
       key={name}
-      {...fields[name]}
+      {...((isGuest && guestFields[name]) || fields[name])}
       value={draft[name]}
       onValue={(value) => setDraft({ ...draft, [name]: value })}
     />
@@ -204,17 +229,21 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
         <a href={link('new', 'protect')}>Protect a service</a>
       </p>
       <h1 tabIndex={-1}>
-        Protect {unit} on {node}
+        Protect {titleOf(unit)} on {node}
       </h1>
       <form class="steps" onSubmit={submit}>
         <section class="macros">
           <h2>Settings</h2>
-          {field('vips')}
-          <ArrivalFields
-            value={draft.arrival ?? ''}
-            onValue={(arrival) => setDraft({ ...draft, arrival })}
-          />
-          {field('mode')}
+          {!isGuest && (
+            <>
+              {field('vips')}
+              <ArrivalFields
+                value={draft.arrival ?? ''}
+                onValue={(arrival) => setDraft({ ...draft, arrival })}
+              />
+              {field('mode')}
+            </>
+          )}
           <Others
             all={candidates}
             chosen={others}
@@ -222,7 +251,9 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
           />
           <details>
             <summary>More settings</summary>
-            <div class="fields">{advanced.map(field)}</div>
+            <div class="fields">
+              {advanced.filter((name) => !isGuest || name in guestFields).map(field)}
+            </div>
           </details>
           {planning.error !== null && <Failure node={node} error={planning.error} />}
           <button type="submit" class={plan === null ? 'primary' : ''} disabled={planning.isBusy}>
@@ -238,7 +269,7 @@ function Order({ node, unit }: { readonly node: string; readonly unit: string })
               disabled={ordering.isBusy}
               onClick={() => ordering.run(() => confirm(plan))}
             >
-              Protect {unit}
+              Protect {titleOf(unit)}
             </button>
           </Plan>
         )}

@@ -1,0 +1,100 @@
+/** The three commands of a guest's unit: its start, its main process and its stop. */
+import { existsSync, statSync, watch } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '../errors.ts';
+import { define, isActive, recordDefinition } from './definition.ts';
+import { libvirtFilesOf } from './names.ts';
+import { GuestNetwork } from './network.ts';
+import { Permit } from './permit.ts';
+import { destroy, save, shutDown, startPaused } from './power.ts';
+import { bootInSandbox } from './rehearsal.ts';
+import { GuestStore } from './store.ts';
+import { failureOf, virsh } from './virsh.ts';
+
+const lookMs = 1000;
+/** Clients wait while the lease has not begun, so its beginning is noticed sooner. */
+const eagerMs = 20;
+
+const say = (text: string): void => void process.stdout.write(`${text}\n`);
+
+export async function startGuest(guest: string): Promise<void> {
+  const { module, folder, isRehearsal } = new Permit(guest).terms();
+  const store = new GuestStore(folder);
+  if (isRehearsal) return bootInSandbox(guest, store);
+  const network = new GuestNetwork(guest, module);
+  if (isActive(guest)) return network.guardCards();
+  for (const why of await define(guest, store)) say(`libvirt has refused a snapshot: ${why}`);
+  say(await startPaused(guest, store));
+  // The guest must not run for a moment without its guard.
+  await network.guardCards();
+  await virsh('resume', '--domain', guest);
+}
+
+/** Announces the guest whenever the lease begins, and tells the health check about it. */
+async function followLease(guest: string, network: GuestNetwork, store: GuestStore) {
+  const permit = new Permit(guest);
+  for (;;) {
+    permit.unmark('leased');
+    while (!network.isLeased) await delay(eagerMs);
+    await network.announce();
+    permit.mark('leased');
+    if (existsSync(store.claimedFile)) {
+      // The guest's clock has stood still since it was saved.
+      await failureOf(virsh('domtime', '--domain', guest, '--now'));
+      await failureOf(rm(store.claimedFile, { force: true }));
+    }
+    while (network.isLeased) await delay(lookMs);
+  }
+}
+
+/** Follows what an administrator does with virsh: guards new cards, and replicates the definition. */
+async function followChanges(guest: string, network: GuestNetwork, store: GuestStore) {
+  const { definition, status, snapshots } = libvirtFilesOf(guest);
+  const timeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
+  let wake = (): void => undefined;
+  for (const file of [definition, status]) watch(dirname(file), () => wake());
+  let [seen, lastFailure] = ['', ''];
+  for (;;) {
+    const woken = new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    try {
+      const times = [definition, status, snapshots].map(timeOf).join();
+      if (times === seen) network.lookAfter();
+      else {
+        await network.guardCards();
+        await recordDefinition(guest, store);
+      }
+      [seen, lastFailure] = [times, ''];
+    } catch (error) {
+      if (messageOf(error) !== lastFailure) say(`This is tried again: ${messageOf(error)}`);
+      [seen, lastFailure] = ['', messageOf(error)];
+    }
+    await Promise.race([woken, delay(lookMs)]);
+  }
+}
+
+/** Runs until the unit stops. Whether the guest works is left to the module's health gate. */
+export async function attendGuest(guest: string): Promise<void> {
+  const { module, folder, isRehearsal } = new Permit(guest).terms();
+  while (isRehearsal) await delay(60_000);
+  const parts = [guest, new GuestNetwork(guest, module), new GuestStore(folder)] as const;
+  await Promise.all([followLease(...parts), followChanges(...parts)]);
+}
+
+export async function stopGuest(guest: string): Promise<void> {
+  const permit = new Permit(guest);
+  const { folder, isRehearsal } = permit.terms();
+  if (isRehearsal || permit.has('kill')) return destroy(guest);
+  const store = new GuestStore(folder);
+  await recordDefinition(guest, store).catch((error: unknown) => say(messageOf(error)));
+  if (!isActive(guest) || permit.has('hung')) return destroy(guest);
+  if (!permit.has('boot')) {
+    const why = await save(guest, store);
+    if (why === null) return say(`The memory of ${guest} is saved.`);
+    say(`${guest} is shut down, because its memory cannot be saved: ${why}`);
+  }
+  await shutDown(guest);
+}

@@ -1,0 +1,233 @@
+/** A guest must never run twice, and never on memory that does not belong to its disks. */
+import assert from 'node:assert/strict';
+import { createInterface } from 'node:readline';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { sh } from '../support/lab/spoiled/world.ts';
+import { lacksForSystemd, type SystemdHost } from '../support/lab/systemd-host.ts';
+import { bootMs, Guest, GuestWorld } from './guest-world.ts';
+
+/** Keeps libvirt at a step of its work while the server has the file /run/hold-STEP. */
+const holding = `#!/bin/sh
+while [ -e /run/hold-$2 ]; do touch /run/held; sleep 0.1; done\n`;
+
+describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }, () => {
+  const world = new GuestWorld();
+  const guest = new Guest(world, 'db', { isQuick: true });
+  const store = `${guest.folder}/.libvirt`;
+
+  before(async () => {
+    await world.up();
+    for (const host of [world.primary, world.standby])
+      host.writeFile('/etc/libvirt/hooks/qemu.d/hold', holding, 0o755);
+    await guest.install();
+    await world.order(`protect --vm db --timing vm --health http://${guest.address}/hostname`);
+    await world.settled('db');
+    guest.startWriter();
+    await guest.isServed();
+  });
+  after(async () => {
+    await guest.stopWriter();
+    await world.down();
+  });
+
+  const isAlone = async (): Promise<void> => {
+    await world.settled('db');
+    guest.reconnect();
+    await guest.isServed();
+    assert.deepEqual(await world.hostsOf(guest), [world.primary.name]);
+  };
+
+  /** Returns the times at which frames of the guest leave a server, as they are captured. */
+  async function framesFrom({ name }: SystemdHost) {
+    const filter = `ether src ${guest.mac}`;
+    const argv = [
+      'tcpdump',
+      '-Z',
+      'root',
+      '-i',
+      'eth0',
+      '-Q',
+      'out',
+      '-lnqtt',
+      '--immediate-mode',
+      filter,
+    ];
+    const capture = await world.lab.host(name).spawn(argv, { stdio: 'pipe' });
+    const times: number[] = [];
+    assert.ok(capture.child.stdout);
+    createInterface(capture.child.stdout).on('line', (line) => {
+      if (/^\d+\.\d+ /.test(line)) times.push(Number.parseFloat(line));
+    });
+    return { times, end: () => capture.kill('SIGKILL') };
+  }
+
+  /** The former guest keeps sending, without needing its disk, and its cable stays in. */
+  async function neverTwice(fault: () => Promise<() => Promise<unknown>>): Promise<string> {
+    await guest.run(
+      `setsid busybox ping -q -i 0.02 ${world.witness.address()} >/dev/null 2>&1 </dev/null &`,
+    );
+    const [former, next] = [await framesFrom(world.primary), await framesFrom(world.standby)];
+    try {
+      await world.until(async () => assert.ok(former.times.length > 50));
+      const heal = await fault();
+      try {
+        await world.until(async () => assert.ok(next.times.length > 0), bootMs);
+        await sleep(3000);
+        assert.ok(
+          (former.times.at(-1) ?? 0) < (next.times[0] ?? 0),
+          'frames of two guests at once',
+        );
+        guest.reconnect();
+        await guest.isServed();
+      } finally {
+        await heal();
+      }
+      await isAlone();
+      const gapS = (next.times[0] ?? 0) - (former.times.at(-1) ?? 0);
+      assert.ok(gapS > 0, 'the former guest was heard again');
+      return `${former.times.length} and ${next.times.length} frames, ${gapS.toFixed(2)} s apart`;
+    } finally {
+      former.end();
+      next.end();
+    }
+  }
+
+  /** Stops processes of the primary, and returns what lets them continue. */
+  const frozen = (pattern: string) => async () => {
+    const { primary } = world;
+    const pids = await sh(primary, `pgrep -d ' ' -f '${pattern}'`);
+    await sh(primary, `kill -STOP ${pids}`);
+    return async () => {
+      assert.ok(
+        (await world.hostsOf(guest)).includes(primary.name),
+        'the former guest must have run on',
+      );
+      await sh(primary, `kill -CONT ${pids}`, false);
+    };
+  };
+
+  test('a host whose Holdfast is frozen lets no frame out', async (t) => {
+    t.diagnostic(
+      await neverTwice(frozen('[h]oldfastd|[p]rograms/(agent|guest)|[h]oldfast-replica')),
+    );
+  });
+
+  test('nor does one on which only the agent is frozen', async (t) => {
+    t.diagnostic(await neverTwice(frozen('^[^ ]*node .*[p]rograms/agent')));
+  });
+
+  test('nor does a primary that is cut off from its peer and the arbiter', async (t) => {
+    const cut = async () => {
+      await world.lab.cutAll(world.primary.name, 'both', 1);
+      return () => world.lab.heal();
+    };
+    t.diagnostic(await neverTwice(cut));
+  });
+
+  test('the guest moves when the cable of its bridge is pulled', async () => {
+    const [{ standby }, boot] = [world, await guest.bootId()];
+    await world.lab.unplug(world.primary.name, 0);
+    await world.until(async () => assert.deepEqual(await world.hostsOf(guest), [standby.name]));
+    await guest.isServed();
+    await world.lab.heal();
+    await isAlone();
+    assert.equal(await guest.bootId(), boot);
+  });
+
+  test('saved memory is not restored onto a disk that has changed', async () => {
+    const boot = await guest.bootId();
+    const { primary, standby } = world;
+    await world.order('stop db', standby);
+    await world.order('stop db');
+    await sh(primary, `test -e ${store}/memory.seal; qemu-img resize ${guest.folder}/db.qcow2 +1M`);
+    await world.order('start db', primary);
+    await world.order('start db', standby);
+    await isAlone();
+    assert.notEqual(await guest.bootId(), boot, 'the memory was restored');
+    assert.match(await sh(primary, 'journalctl -u holdfast-vm-db'), /a disk has changed/);
+  });
+
+  test('saved memory is used only once, even if the guest has written nothing since', async () => {
+    await guest.stopWriter();
+    await world.order('stop db', world.standby);
+    await world.order('stop db');
+    const boot = await sh(world.primary, `touch /run/hold-started; cat ${store}/memory.seal`);
+    assert.match(boot, /db\.qcow2/);
+    void world.holdfast('start db').catch(() => null);
+    await world.until(() => sh(world.primary, 'test -e /run/held'));
+    await world.primary.power();
+    await world.bringBack(world.primary);
+    await world.holdfast('start db', world.standby);
+    guest.startWriter();
+    await isAlone();
+    const starts = await sh(world.primary, 'journalctl -u holdfast-vm-db -o cat | grep "^db "');
+    assert.equal(starts.split('\n').at(-1), 'db boots.', 'the memory was offered again');
+  });
+
+  /** Each step is a hook of libvirt at which the server is held, or a condition to wait for. */
+  const steps = [
+    {
+      step: 'the memory is being saved',
+      on: 'leaving',
+      when: `[ -s ${store}/memory ]`,
+      pulls: ['leaving', 'arriving'],
+    },
+    {
+      step: 'the memory is saved, but not sealed',
+      on: 'leaving',
+      hook: 'release',
+      pulls: ['leaving'],
+    },
+    {
+      step: 'the memory is sealed',
+      on: 'leaving',
+      when: `[ -e ${store}/memory.seal ]`,
+      pulls: ['leaving', 'arriving'],
+    },
+    {
+      step: 'the memory is claimed',
+      on: 'arriving',
+      hook: 'restore',
+      pulls: ['arriving', 'leaving'],
+    },
+    {
+      step: 'the guest is restored, and paused',
+      on: 'arriving',
+      hook: 'started',
+      pulls: ['arriving'],
+    },
+    {
+      step: 'the guest has just continued',
+      on: 'arriving',
+      when: '[ -e /run/holdfast-vm/db/leased ]',
+      pulls: ['arriving'],
+    },
+  ] as const;
+
+  for (const one of steps) {
+    for (const pulled of one.pulls) {
+      test(`the ${pulled} host loses its power when ${one.step}`, async (t) => {
+        const hosts = { leaving: world.primary, arriving: world.standby };
+        const [observed, boot] = [hosts[one.on], await guest.bootId()];
+        await sh(
+          observed,
+          `rm -f /run/held${'hook' in one ? `; touch /run/hold-${one.hook}` : ''}`,
+        );
+        await world.untilProtected('db');
+        const condition = 'hook' in one ? '[ -e /run/held ]' : one.when;
+        const reached = sh(observed, `until ${condition}; do sleep 0.005; done`);
+        const swap = world.holdfast('swap db').catch(() => null);
+        await reached;
+        await hosts[pulled].power();
+        if (observed.isOn) await sh(observed, 'rm -f /run/hold-*');
+        await sleep(8000);
+        await world.bringBack(hosts[pulled]);
+        await swap;
+        await isAlone();
+        const how = (await guest.bootId()) === boot ? 'kept its memory' : 'booted';
+        t.diagnostic(`it ${how} on ${world.primary.name}, with all ${guest.confirmed.length} rows`);
+      });
+    }
+  }
+});
