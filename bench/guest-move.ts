@@ -2,7 +2,7 @@
  * `guest-move [--rounds N]`: measures how long a client waits while a virtual machine moves, beside a
  * local save and restore, and what its disk costs. The guests' memory is full, since zeros are free.
  */
-import { Guest, GuestWorld, images } from '../test/package/guest-world.ts';
+import { Guest, GuestWorld, images } from '../test/package/libvirt-world.ts';
 import { sh } from '../test/support/lab/spoiled/world.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
 import type { Table, Target } from './suite/form.ts';

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../errors.ts';
-import { define, isActive, recordDefinition } from './definition.ts';
+import { define, isActive, recordDefinition, undefine } from './definition.ts';
 import { libvirtFilesOf } from './names.ts';
 import { GuestNetwork } from './network.ts';
 import { Permit } from './permit.ts';
@@ -16,6 +16,8 @@ import { failureOf, virsh } from './virsh.ts';
 const lookMs = 1000;
 /** Clients wait while the lease has not begun, so its beginning is noticed sooner. */
 const eagerMs = 20;
+/** A few attempts fail whenever the guest is just ending. */
+const failuresTold = 10;
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -55,7 +57,7 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
   const timeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
   let wake = (): void => undefined;
   for (const file of [definition, status]) watch(dirname(file), () => wake());
-  let [seen, lastFailure] = ['', ''];
+  let [seen, failures] = ['', 0];
   for (;;) {
     const woken = new Promise<void>((resolve) => {
       wake = resolve;
@@ -67,10 +69,11 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
         await network.guardCards();
         await recordDefinition(guest, store);
       }
-      [seen, lastFailure] = [times, ''];
+      [seen, failures] = [times, 0];
     } catch (error) {
-      if (messageOf(error) !== lastFailure) say(`This is tried again: ${messageOf(error)}`);
-      [seen, lastFailure] = ['', messageOf(error)];
+      seen = '';
+      if (++failures === failuresTold)
+        say(`This keeps failing, and is tried again: ${messageOf(error)}`);
     }
     await Promise.race([woken, delay(lookMs)]);
   }
@@ -84,12 +87,7 @@ export async function attendGuest(guest: string): Promise<void> {
   await Promise.all([followLease(...parts), followChanges(...parts)]);
 }
 
-export async function stopGuest(guest: string): Promise<void> {
-  const permit = new Permit(guest);
-  const { folder, isRehearsal } = permit.terms();
-  if (isRehearsal || permit.has('kill')) return destroy(guest);
-  const store = new GuestStore(folder);
-  await recordDefinition(guest, store).catch((error: unknown) => say(messageOf(error)));
+async function endGuest(guest: string, permit: Permit, store: GuestStore): Promise<void> {
   if (!isActive(guest) || permit.has('hung')) return destroy(guest);
   if (!permit.has('boot')) {
     const why = await save(guest, store);
@@ -97,4 +95,15 @@ export async function stopGuest(guest: string): Promise<void> {
     say(`${guest} is shut down, because its memory cannot be saved: ${why}`);
   }
   await shutDown(guest);
+}
+
+export async function stopGuest(guest: string): Promise<void> {
+  const permit = new Permit(guest);
+  const { folder, isRehearsal } = permit.terms();
+  if (isRehearsal || permit.has('kill')) return destroy(guest);
+  const store = new GuestStore(folder);
+  await recordDefinition(guest, store).catch((error: unknown) => say(messageOf(error)));
+  await endGuest(guest, permit, store);
+  // When the server shuts down, libvirt is gone by the time that the module's script would do this.
+  await undefine(guest, store);
 }

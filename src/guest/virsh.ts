@@ -20,7 +20,7 @@ export async function virshWithin(limitMs: number, ...words: readonly string[]):
     .trim()
     .replace(/\s*\n\s*/g, ': ');
   const otherwise = error.code === 'ENOENT' ? 'virsh is not installed' : 'it gives no answer';
-  const command = words.slice(0, 2).join(' ');
+  const command = words[0] ?? '';
   throw new HoldfastError('HF-GUEST-003', { command, reason: said || otherwise }, null, error);
 }
 

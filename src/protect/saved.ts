@@ -18,6 +18,7 @@ import { reloadUnits, SyncStore } from '../agent/sync/store.ts';
 import type { ModuleConfig } from '../config/model.ts';
 import { moduleDirs } from '../module/name.ts';
 import { systemctl } from './commands.ts';
+import { makeGuestFolders } from './guest-files.ts';
 import { claim } from './local-server.ts';
 import { writeFiles } from './preset-files.ts';
 import { recordKind } from './record.ts';
@@ -96,6 +97,7 @@ export async function restoreProtected(paths: Paths, node: string, text: string)
   // A secondary begins with empty directories, and a package leaves folders such as 15/main there.
   for (const { path } of record.plan.directories) await pruneEmpty(path);
   await createMissing(record.folders);
+  if (record.plan.guest !== undefined) makeGuestFolders(record.plan.guest);
   // The verdict names a unit whose package is still missing.
   await systemctl('enable', record.everywhere).catch(() => null);
   makePrivateFolder(join(paths.state, 'protect'));

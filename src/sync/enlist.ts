@@ -30,7 +30,7 @@ export function enlistment(config: ModuleConfig): SyncChange[] {
 /** Returns the files that `protect` has written here. Those with addresses are filled in anew. */
 async function writtenFiles({ plan, files }: ProtectRecord) {
   const presets = await readPresets(plan.preset?.split(', ') ?? []);
-  const templates = filesOf(presets, plan.units, plan.vips).filter(({ text }) =>
+  const templates = filesOf(presets, plan.units, plan.vips, plan.guest).filter(({ text }) =>
     /%[A-Z]+%/.test(text),
   );
   const all = files.map(async ({ path }) => {

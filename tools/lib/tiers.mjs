@@ -58,7 +58,7 @@ export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${
 export const needsFirstVersion = needsRelease('firstVersion');
 export const needsTrixieApplications = (file) => mentions(file, /\/trixie-host\.ts'/);
 export const needsDocker = (file) => file.startsWith('test/package/docker');
-export const needsLibvirt = (file) => file.startsWith('test/package/guest');
+export const needsLibvirt = (file) => file.startsWith('test/package/libvirt');
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
 

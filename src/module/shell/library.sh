@@ -161,7 +161,10 @@ end_unresponsive() {
 # stop_in_shutdown UNIT: stops a unit that systemd would stop only after Holdfast, such as a socket,
 # out of turn. Holdfast would otherwise wait for itself, even if the unit has already ended.
 stop_in_shutdown() {
-    if is_up "$1" && ! systemctl list-dependencies --after --plain --full holdfast.service |
+    # Out of turn, what the unit needs for its stop would no longer wait for it.
+    if [ "$(property ActiveState "$1")" = deactivating ]; then
+        order stop "$1"
+    elif is_up "$1" && ! systemctl list-dependencies --after --plain --full holdfast.service |
         tr -d ' ' | grep -qxF "$(property Id "$1")"; then
         order stop "$1"
     else

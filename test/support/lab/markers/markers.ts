@@ -300,8 +300,8 @@ export function testMarkers(part: number): void {
   const all = (['module', 'preset'] as const).flatMap((kind) =>
     readdirSync(join(packageRoot, `${kind}s`), { withFileTypes: true })
       .flatMap((entry) => (entry.isDirectory() ? entry.name : []))
-      // These servers have no Docker, so test/package/docker-steps.ts tries its links.
-      .filter((name) => name !== 'docker')
+      // These servers have neither Docker nor libvirt, so test/package tries their links.
+      .filter((name) => name !== 'docker' && name !== 'libvirt')
       .concat(kind === 'preset' ? Object.keys(variants) : [])
       .map((name) => ({ kind, name })),
   );

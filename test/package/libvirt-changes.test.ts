@@ -1,11 +1,13 @@
 /** Two guests from one folder, one with UEFI and a TPM, and what their administrator does later. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { RunningGuest } from '../../src/contract/protect.ts';
+import type { Invitation } from '../../src/contract/answers/users.ts';
 import { isAlive } from '../../src/lab/tool.ts';
+import { packageRoot } from '../../src/system/version.ts';
+import { accept, Visitor } from '../support/console/visitor.ts';
 import { sh } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../support/lab/systemd-host.ts';
-import { bootMs, Guest, GuestWorld, images } from './guest-world.ts';
+import { bootMs, Guest, GuestWorld, images } from './libvirt-world.ts';
 
 const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader>
   <nvram template='/usr/share/OVMF/OVMF_VARS_4M.fd'/>`;
@@ -41,20 +43,52 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
     await world.down();
   });
 
-  test('a guest without an agent needs a check, and then each host can run one', async () => {
+  test("a link of QEMU's account does not get root's file copied", async () => {
+    const asQemu = (script: string) =>
+      run(`cd /var/lib/libvirt/qemu/nvram; runuser -u libvirt-qemu -- sh -ec '${script}'`);
+    await asQemu('mv web_VARS.fd kept; ln -s /etc/shadow web_VARS.fd');
+    const said = await world.holdfast(`protect --vm web --health http://${web.address}/hostname`);
+    await asQemu('mv kept web_VARS.fd');
+    assert.match(said, /HF-AGENT-111.*web_VARS/);
+    await run(`test ! -e ${web.folder}`);
+  });
+
+  test('a guest without an agent needs a check', async () => {
     assert.match(await world.holdfast('protect --vm web'), /nothing would show that it works/);
     await run('virsh snapshot-create-as mail before');
     await world.order(`protect --vm web --timing vm --health http://${web.address}/hostname`);
-    const call = { method: 'GET', path: '/guests' } as const;
-    assert.deepEqual(
-      (await world.cluster.client(world.primary).ask<RunningGuest[]>(call))
-        .map(({ name, module }) => `${name} ${module}`)
-        .toSorted(),
-      ['mail null', 'web web'],
-    );
-    await world.order(
-      `protect --vm mail --timing vm --check 'curl -fs --noproxy "*" ${mail.address}/hostname'`,
-    );
+  });
+
+  test("the console's wizard lists the guests, and protects one", async (t) => {
+    const invitation = {
+      method: 'POST',
+      path: '/people/anna/invitation',
+      json: { role: 'admin' },
+    } as const;
+    const { secret } = await world.cluster.client(world.primary).ask<Invitation>(invitation);
+    const visitor = await Visitor.open(world.witness);
+    t.after(() => visitor.close());
+    const page = await (await visitor.newPerson()).newPage();
+    page.setDefaultTimeout(bootMs);
+    const site = `https://${world.primary.address()}:9443/`;
+    await accept(page, `${site}#invite=${secret}`, 'a horse that staples');
+    await page.goto(`${site}#/new/protect`);
+    await page
+      .getByRole('list', { name: 'Virtual machines on s1' })
+      .getByText('Belongs to web')
+      .waitFor();
+    await page.getByRole('link', { name: 'Choose the virtual machine mail' }).click();
+    await page.getByText('More settings').click();
+    assert.equal(await page.getByLabel('Virtual IP').count(), 0);
+    await page.getByLabel('Health command').fill(`curl -fs --noproxy "*" ${mail.address}/hostname`);
+    await page.getByLabel('Timing').selectOption('vm');
+    await page.getByRole('button', { name: 'Show the plan' }).click();
+    await page.getByText("A planned move keeps the guest's memory").waitFor();
+    await page.getByRole('button', { name: 'Protect mail' }).click();
+    await page.getByText('The guest keeps its addresses').waitFor();
+  });
+
+  test('each host can run one of them', async () => {
     for (const module of ['web', 'mail']) await world.untilProtected(module);
     await world.order('swap mail');
     for (const guest of [web, mail]) await guest.isServed();
@@ -104,6 +138,31 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
     await world.untilProtected('web');
   });
 
+  test("the standby's libvirt is asked about the machine type and the processor", async () => {
+    const inspect = (file: string, edit: string) =>
+      sh(
+        world.standby,
+        `mkdir -p /run/copy; cp -aT ${web.folder}/.libvirt /run/copy/.libvirt; sed -i "${edit}" /run/copy/.libvirt/${file}
+        SERVICES=holdfast-vm-web.service GUEST_FOLDER=/run/copy HOLDFAST_STATE=SECOND \\
+          ${process.execPath} ${packageRoot}/dist/programs/guest.js inspect`,
+      );
+    assert.doesNotMatch(await inspect('definition.xml', ''), /missing/);
+    assert.match(
+      await inspect('definition.xml', 's/pc-q35-[0-9.]*/pc-q35-99.0/'),
+      /^missing .*machine type pc-q35-99/m,
+    );
+    // QEMU does not emulate the AVX-512 of this model.
+    const model = 's/>qemu64</>Skylake-Server</';
+    assert.match(
+      await inspect('definition.xml', `${model}; s/check='none'/check='partial'/`),
+      /^missing The processor does not suit/m,
+    );
+    assert.match(
+      await inspect('details.json', `${model}g`),
+      /^missing It could not restore the memory/m,
+    );
+  });
+
   test('an evacuation and an orderly reboot of the host keep the connections', async () => {
     const connections = [web.connections, mail.connections];
     await world.untilProtected('mail');
@@ -118,12 +177,16 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
       assert.notEqual(await sh(world.standby, 'virsh list --name | grep web'), ''),
     );
     for (const guest of [web, mail]) await guest.isServed();
-    assert.deepEqual([web.connections, mail.connections], connections);
     await world.until(async () => assert.ok(!isAlive(init), 'it has not shut down'));
     await former.power();
     await world.bringBack(former);
     await world.settled('mail');
     await world.settled('web');
+    const story = await sh(
+      former,
+      'journalctl -o short-precise -u "holdfast-vm-*" -u libvirtd -n 60',
+    );
+    assert.deepEqual([web.connections, mail.connections], connections, story);
   });
 
   test('a backup is booted in a sandbox, and can be restored', async () => {

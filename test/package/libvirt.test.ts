@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sh } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../support/lab/systemd-host.ts';
-import { bootMs, Guest, GuestWorld, images } from './guest-world.ts';
+import { bootMs, Guest, GuestWorld, images } from './libvirt-world.ts';
 
 describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2_400_000 }, () => {
   const world = new GuestWorld();
@@ -71,11 +71,9 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.equal(await guest.bootId(), firstBoot);
   });
 
-  test('ten power pulls lose no confirmed row, and autostart starts no second guest', async (t) => {
+  test('ten power pulls lose no confirmed row', async (t) => {
     for (let round = 1; round <= 10; round++) {
       const former = world.primary;
-      // After the boot, libvirt is then alone with the guest's definition.
-      await run('virsh autostart db; systemctl disable holdfast');
       await sleep(137 * round);
       await former.power();
       const beganMs = performance.now();
@@ -85,11 +83,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
       t.diagnostic(
         `pull ${round}: served after ${tookS} s, with all ${guest.confirmed.length} rows`,
       );
-      await former.boot();
-      assert.match(await sh(former, 'virsh start db 2>&1', false), /only on its primary/);
-      await sh(former, 'systemctl enable holdfast');
-      assert.deepEqual(await world.hostsOf(guest), [world.standby.name]);
-      await world.rejoin(former);
+      await world.bringBack(former);
       await world.settled('db');
     }
   });

@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sh } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd, type SystemdHost } from '../support/lab/systemd-host.ts';
-import { bootMs, Guest, GuestWorld } from './guest-world.ts';
+import { bootMs, Guest, GuestWorld } from './libvirt-world.ts';
 
 /** Keeps libvirt at a step of its work while the server has the file /run/hold-STEP. */
 const holding = `#!/bin/sh
@@ -123,6 +123,28 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
       return () => world.lab.heal();
     };
     t.diagnostic(await neverTwice(cut));
+  });
+
+  test('neither autostart, libvirt-guests nor virsh starts it on a former primary', async () => {
+    const former = world.primary;
+    // After the boot, libvirt is then alone with the guest's definition.
+    await sh(
+      former,
+      `virsh autostart db; systemctl disable holdfast; echo ON_BOOT=start >>/etc/default/libvirt-guests
+      echo "default $(virsh domuuid db)" >/var/lib/libvirt/libvirt-guests`,
+    );
+    await former.power();
+    guest.reconnect();
+    await guest.isServed();
+    // libvirt-guests fails, and the lab takes that for a failed boot.
+    await former.boot().catch((error: Error) => assert.match(error.message, /libvirt-guests/));
+    const said = await sh(former, 'virsh start db 2>&1', false);
+    assert.deepEqual(await world.hostsOf(guest), [world.standby.name], 'a second guest runs');
+    assert.match(said, /only on its primary/);
+    await sh(former, 'rm -f /var/lib/libvirt/libvirt-guests; systemctl enable holdfast');
+    await world.rejoin(former);
+    await isAlone();
+    assert.equal(await sh(former, 'virsh list --all --name'), '');
   });
 
   test('the guest moves when the cable of its bridge is pulled', async () => {

@@ -46,7 +46,7 @@ address=$(ip -o -4 address show dev eth0 | awk '{ print $4; exit }')
 ip link add br0 address $(cat /sys/class/net/eth0/address) up type bridge
 ip address flush dev eth0; ip link set eth0 master br0; ip address add $address dev br0
 END
-  chmod +x /usr/local/bin/bridge-up
+  chmod +x /usr/local/bin/bridge-up; journalctl --flush
   ${unitFile('bridge.service', '[Unit]', 'Before=libvirtd.service', '[Service]', 'Type=oneshot', 'RemainAfterExit=yes', 'ExecStart=/usr/local/bin/bridge-up')}
   printf '%s\\n' 'security_driver="none"' 'namespaces=[]' 'cgroup_controllers=[]' >>/etc/libvirt/qemu.conf
   systemctl enable --now bridge virtlogd.socket virtlockd.socket libvirtd libvirt-guests`;
@@ -226,7 +226,7 @@ export class GuestWorld extends ProtectWorld {
   }
 
   override async rejoin(host: Host): Promise<void> {
-    await sh(host, 'systemctl start holdfast');
+    await sh(host, 'journalctl --flush; systemctl start holdfast');
     await this.cluster.connected();
   }
 
