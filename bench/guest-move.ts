@@ -1,7 +1,8 @@
 /**
- * `guest-move [--rounds N]`: measures how long a client waits while a virtual machine moves, beside a
+ * `guest-move [--rounds N]`: measures how long a virtual machine is silent while it moves, beside a
  * local save and restore, and what its disk costs. The guests' memory is full, since zeros are free.
  */
+import { text } from 'node:stream/consumers';
 import { Guest, GuestWorld, images } from '../test/package/libvirt-world.ts';
 import { sh } from '../test/support/lab/spoiled/world.ts';
 import type { Bench, Findings, Run } from './suite/bench.ts';
@@ -25,13 +26,27 @@ const diskJobs = {
   'reading 64 KiB, 16 at a time': '-s 64k -d 16 -c 4096',
 };
 
-/** Returns the longest wait of the guest's client while the work is done, in seconds. */
-async function pauseOf(guest: Guest, work: () => Promise<unknown>): Promise<number> {
-  const from = guest.timesMs.length - 1;
+/**
+ * Returns for how many seconds the guest is silent while the work is done. Pings show that, because
+ * the doubling intervals at which TCP sends again would round the figure up.
+ */
+async function pauseOf(
+  { witness }: GuestWorld,
+  guest: Guest,
+  work: () => Promise<unknown>,
+): Promise<number> {
+  await sh(witness, `ip neighbour replace ${guest.address} lladdr ${guest.mac} dev eth0`);
+  const ping = await witness.spawn(['ping', '-nD', '-i', '0.02', guest.address], { stdio: 'pipe' });
+  const said = ping.child.stdout ? text(ping.child.stdout) : '';
+  await guest.isServed();
   await work();
   await guest.isServed();
+  ping.kill('SIGINT');
   if (guest.connections !== 1) throw new Error('the client has lost its connection');
-  return guest.longestWaitMs(from) / 1000;
+  const times = Array.from((await said).matchAll(/^\[([\d.]+)\] \d+ bytes/gm), ([, at]) =>
+    Number(at),
+  );
+  return times.reduce((most, at, index) => Math.max(most, at - (times[index - 1] ?? at)), 0);
 }
 
 async function pausesOf(
@@ -53,7 +68,7 @@ async function pausesOf(
     run.say(`${memoryMiB} MiB: a local save and restore`, round, rounds);
     await sh(world.primary, `rm -f ${file}`);
     local.push(
-      await pauseOf(guest, () =>
+      await pauseOf(world, guest, () =>
         sh(world.primary, `virsh save ${name} ${file}; virsh restore ${file}`),
       ),
     );
@@ -63,7 +78,7 @@ async function pausesOf(
   for (let round = 0; round < rounds; round++) {
     run.say(`${memoryMiB} MiB: a swap`, round, rounds);
     await world.untilProtected(name);
-    swap.push(await pauseOf(guest, () => world.swap(name)));
+    swap.push(await pauseOf(world, guest, () => world.swap(name)));
   }
   await guest.stopWriter();
   return { name: `${savedGiB.toFixed(2)} GiB in use`, savedGiB, local, swap };
@@ -99,7 +114,7 @@ function pauseTable([small, large]: readonly [Pauses, Pauses]): Table {
   const perGiB = (side: 'local' | 'swap'): number =>
     (median(large[side]) - median(small[side])) / (large.savedGiB - small.savedGiB);
   return {
-    title: "the client's pause",
+    title: "the guest's pause",
     columns: ['local save and restore, s', 'swap, s', 'ratio'].map((name) => ({ name, digits: 2 })),
     rows: [
       ...[small, large].map(({ name, local, swap }) => ({

@@ -20,7 +20,7 @@ export interface Silence {
 }
 
 const answerMs = 5000;
-/** A guest under heavy load, or one whose disks are frozen for a backup, answers again by then. */
+/** A guest that is only under heavy load answers again by then. */
 const hangMs = 60_000;
 
 async function whyPageFails(url: string): Promise<string | null> {
@@ -48,16 +48,27 @@ async function whyCommandFails(command: string): Promise<string | null> {
   return error && (`${stdout}\n${stderr}`.trim().split('\n').at(-1) || 'the command fails');
 }
 
-const whyAgentFails = (guest: string): Promise<string | null> =>
-  failureOf(virshWithin(answerMs, 'domtime', '--domain', guest)).then(
-    (why) => why && 'its guest agent does not answer',
-  );
+async function whyAgentFails(guest: string): Promise<string | null> {
+  const why = await failureOf(virshWithin(answerMs, 'domtime', '--domain', guest));
+  // A refusal is an answer too. The agent refuses most commands while the disks are frozen.
+  const hasAnswered = why === null || why.includes('unable to execute QEMU agent command');
+  return hasAnswered ? null : 'its guest agent does not answer';
+}
 
 /** Returns null if the guest answers. */
 export function whySilent(guest: string, { health, command }: Check): Promise<string | null> {
   if (command) return whyCommandFails(command);
   return health ? whyPageFails(health) : whyAgentFails(guest);
 }
+
+const stoppedStates = [
+  /^shut off \((?:shutdown|destroyed|saved|from snapshot)\)/,
+  /^paused \((?:user|from snapshot)\)/,
+  /^pmsuspended/,
+];
+
+/** Returns whether somebody has put the guest into this state. */
+export const isStopped = (state: string): boolean => stoppedStates.some((one) => one.test(state));
 
 /**
  * Tells a guest that has failed from one that its administrator is rebooting or has shut down.
@@ -67,12 +78,7 @@ export function judgeSilence(
   { state, isAgentMute, sinceMs }: Silence,
   rebootMs: number,
 ): 'starting' | 'rebooting' | 'stopped' | 'hung' | 'unhealthy' {
-  if (
-    /^(?:shut off \((?:shutdown|destroyed|saved|from snapshot)|paused \((?:user|from snapshot)|pmsuspended)/.test(
-      state ?? '',
-    )
-  )
-    return 'stopped';
+  if (isStopped(state ?? '')) return 'stopped';
   if (/^(?:shut off|crashed|paused \((?:crashed|I\/O error|watchdog))/.test(state ?? ''))
     return 'hung';
   if (sinceMs === null) return 'starting';

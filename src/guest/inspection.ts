@@ -4,8 +4,9 @@ import { isWithin, readMounts, replicatedType } from '../agent/inspection/places
 import { isActive, snapshotsOf } from './definition.ts';
 import { type Domain, filesOf, filesOfSnapshot, readDomain, tpmFolderOf } from './domain.ts';
 import { bootLacks, whyNoRestore } from './fitness.ts';
+import { isStopped } from './health.ts';
 import { GuestStore } from './store.ts';
-import { runningXml, virsh } from './virsh.ts';
+import { runningXml, stateOf, virsh } from './virsh.ts';
 
 /** Returns the path of a file, or of a volume that is named as `POOL/VOLUME`. */
 export function pathOf(file: string): Promise<string> {
@@ -38,6 +39,15 @@ async function inspectPrimary(guest: string, folder: string, defined: Domain): P
           `risk ${guest} uses ${path}, which is not replicated. Move it to ${folder}, or take it away from the guest.`,
       ),
   ];
+  const state = await stateOf(guest);
+  if (isStopped(state)) {
+    const verb = state.startsWith('paused')
+      ? 'resume'
+      : state.startsWith('pm')
+        ? 'dompmwakeup'
+        : 'start';
+    lines.push(`risk ${guest} is ${state}, and so serves nobody.`, `run virsh ${verb} ${guest}`);
+  }
   const tpm = tpmFolderOf(defined);
   if (defined.hasTpm && !own.includes(tpm))
     lines.push(

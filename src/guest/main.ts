@@ -2,8 +2,9 @@
  * The program behind presets/libvirt. `guest.js VERB [GUEST]` is run by the scripts of a module,
  * whose variables describe the guest, and by the guest's unit, which names it.
  */
+import { existsSync } from 'node:fs';
 import { HoldfastError, messageOf } from '../errors.ts';
-import { guestOf } from './names.ts';
+import { guestOf, libvirtFilesOf } from './names.ts';
 import { Permit } from './permit.ts';
 
 const { env } = process;
@@ -28,7 +29,9 @@ const verbs: Readonly<Record<string, () => Promise<void>>> = {
   },
   async after_stop() {
     permit.revoke();
-    await (await import('./power.ts')).evict(guest, folder);
+    const { definition, status } = libvirtFilesOf(guest);
+    if ([definition, status].some(existsSync))
+      await (await import('./power.ts')).evict(guest, folder);
   },
   async ready() {
     const check = { health: env['GUEST_HEALTH'], command: env['GUEST_CHECK'] };

@@ -65,10 +65,7 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
     try {
       const times = [definition, status, snapshots].map(timeOf).join();
       if (times === seen) network.lookAfter();
-      else {
-        await network.guardCards();
-        await recordDefinition(guest, store);
-      }
+      else await Promise.all([network.guardCards(), recordDefinition(guest, store)]);
       [seen, failures] = [times, 0];
     } catch (error) {
       seen = '';

@@ -117,7 +117,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
       t.diagnostic(`${host.name}: ${corruptions} corruptions, ${leaks} leaked clusters`);
       assert.deepEqual({ corruptions, errors }, { corruptions: 0, errors: 0 });
     }
-    assert.doesNotMatch(await world.order('verify db'), /differ/);
+    assert.match(await world.order('verify db'), /db: equal/);
   });
 
   test('a guest whose kernel hangs is booted, and not restored', async () => {
