@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { ifMissing } from '../system/durable.ts';
-import { type Domain, elementsAt, readDomain, withDocument } from './domain.ts';
+import { type Domain, elementsAt, readDomain, withDocument, withoutMedia } from './domain.ts';
 import { libvirtFilesOf } from './names.ts';
 import type { Details, GuestStore } from './store.ts';
 import { failureOf, namesIn, runningXml, virsh, virshWith } from './virsh.ts';
@@ -56,9 +56,17 @@ export async function recordDefinition(guest: string, store: GuestStore): Promis
   await store.keepDetails({ ...details, running, cpu });
 }
 
+/** A CD image that this server lacks must not keep the guest from running. */
+export const lostMedia = ({ media }: Domain): string[] => media.filter((path) => !existsSync(path));
+
 /** Tells libvirt about the guest. Returns why a snapshot was refused, which does not stop the guest. */
 export async function define(guest: string, store: GuestStore): Promise<string[]> {
-  await virsh('define', store.definitionFile);
+  const xml = await store.definition();
+  const domain = readDomain(xml);
+  await virshWith(withoutMedia(xml, lostMedia(domain)), 'define');
+  // This fails if the network is active, and the guest's start says if it matters otherwise.
+  for (const { network } of domain.cards)
+    if (network !== '') await failureOf(virsh('net-start', '--network', network));
   const refusals: string[] = [];
   for (const { xml, isCurrent } of (await store.details()).snapshots) {
     const options = ['--domain', guest, '--redefine', ...(isCurrent ? ['--current'] : [])];

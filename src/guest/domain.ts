@@ -16,9 +16,11 @@ export interface Disk {
 }
 
 export interface Card {
-  /** libvirt's type of the interface. */
+  /** libvirt's type of the interface. While the guest runs, that of a network is the actual one. */
   readonly kind: string;
-  /** The bridge, network or device to which it is connected. */
+  /** The network of libvirt to which it is connected, if any. */
+  readonly network: string;
+  /** The bridge or device to which it is connected. That of a network is known while the guest runs. */
   readonly source: string;
   /** Its own device on the host, while the guest runs. */
   readonly device: string;
@@ -56,6 +58,8 @@ function chainOf(disk: XmlNode): Image[] {
   }));
 }
 
+const mediaPath = "devices/disk[@device='cdrom' or @device='floppy']/source/@file";
+
 const removal = 'Remove it with `virsh edit`, and start the guest anew.';
 const diskName = "concat('disk ', ancestor-or-self::disk/target/@dev)";
 
@@ -84,6 +88,12 @@ const unmovable = [
     diskName,
     'is not a file',
     'Convert it to a file, for example with `virsh blockcopy` or `qemu-img convert`.',
+  ],
+  [
+    "devices/disk/driver[@type!='raw' and @type!='qcow2'] | devices/disk//backingStore/format[@type!='raw' and @type!='qcow2']",
+    `concat(${diskName}, ' in the format ', @type)`,
+    'may consist of further files',
+    'Convert it to qcow2 or raw with `qemu-img convert`.',
   ],
   [
     "devices/disk[not(readonly)][driver/@cache='unsafe']",
@@ -138,14 +148,16 @@ export const readDomain = (xml: string) =>
     hasTpm: root.get("devices/tpm/backend[@type='emulator']") !== null,
     /** `connected` while the guest agent has its channel open, and empty without such a channel. */
     agent: textAt(root, "devices/channel/target[@name='org.qemu.guest_agent.0']/@state"),
-    cards: root.find('devices/interface').map((card): Card => {
-      const network = textAt(card, 'source/@network');
-      return {
-        kind: network === '' ? textAt(card, '@type') : 'network',
-        source: network || textAt(card, 'source/@bridge | source/@dev'),
+    cards: root.find('devices/interface').map(
+      (card): Card => ({
+        kind: textAt(card, '@type'),
+        network: textAt(card, 'source/@network'),
+        source: textAt(card, 'source/@bridge | source/@dev'),
         device: textAt(card, 'target/@dev'),
-      };
-    }),
+      }),
+    ),
+    /** The images in its CD and floppy drives. */
+    media: textsAt(root, mediaPath),
     secrets: textsAt(root, 'devices//secret/@uuid | devices/tpm//encryption/@secret'),
     filters: textsAt(root, 'devices/interface/filterref/@filter'),
     problems: problemsOf(root),
@@ -186,5 +198,13 @@ export const relocated = (xml: string, paths: ReadonlyMap<string, string>): stri
       element.firstChild?.remove();
       element.addText(path);
     }
+    return root.toString();
+  });
+
+/** Returns a description in which the drives with these images are empty. */
+export const withoutMedia = (xml: string, paths: readonly string[]): string =>
+  withDocument(xml, (root) => {
+    for (const file of root.find(mediaPath))
+      if (paths.includes(file.content)) file.parent?.remove();
     return root.toString();
   });

@@ -22,16 +22,14 @@ async function whyNoProcessor(domain: Domain, cpu: string): Promise<string | nul
   return why?.replace(/^.*(?:incompatible with host CPU|Failed to compare.*?\.xml): /, '') ?? null;
 }
 
-async function networkLacks({ kind, source }: Card): Promise<Lack[]> {
-  if (kind !== 'network') {
+async function networkLacks({ kind, network, source }: Card): Promise<Lack[]> {
+  if (network === '') {
     const what = kind === 'bridge' ? 'bridge' : 'network device';
     return existsSync(`${netFolder}/${source}`) ? [] : [[`The guest needs the ${what} ${source}.`]];
   }
-  const info = await virsh('net-info', '--network', source).catch(() => null);
-  if (info === null) return [[`The guest needs libvirt's network ${source}.`]];
-  if (/^Active: +yes/m.test(info)) return [];
-  const start = `virsh net-autostart ${source}; virsh net-start ${source}`;
-  return [[`libvirt's network ${source}, which the guest needs, is not active.`, start]];
+  if ((await failureOf(virsh('net-info', '--network', network))) === null) return [];
+  const remedy = "Give the other server's `virsh net-dumpxml` to `virsh net-define`.";
+  return [[`The guest needs libvirt's network ${network}, which is not defined. ${remedy}`]];
 }
 
 /** Returns the memory of each guest that runs on this server, or that it may have to take over. */
@@ -96,7 +94,7 @@ export async function whyNoRestore(running: Domain, cpu: string): Promise<string
   return why && `its processor lacks what the guest uses now (${why})`;
 }
 
-/** Returns the devices through which the guest's frames leave this server, where there is no choice. */
+/** Returns the devices through which a running guest's frames leave this server, where there is no choice. */
 export function uplinksOf({ cards }: Domain): string[] {
   const uplinks = cards.flatMap(({ kind, source }) => {
     if (kind === 'direct') return [source];

@@ -14,6 +14,11 @@ const keepsMemory = env['GUEST_MOVE']?.trim().toLowerCase() !== 'boot';
 const permit = new Permit(guest);
 const defaultRebootS = 600;
 
+async function start(): Promise<void> {
+  const isRunning = !permit.terms().isRehearsal && existsSync(libvirtFilesOf(guest).status);
+  if (!isRunning) await (await import('./service.ts')).startGuest(guest);
+}
+
 /** Each verb loads only its own code, because the health check runs every few seconds. */
 const verbs: Readonly<Record<string, () => Promise<void>>> = {
   async before_start() {
@@ -22,6 +27,8 @@ const verbs: Readonly<Record<string, () => Promise<void>>> = {
     permit.grant({ module: env['SAFEMODULE'] ?? '', folder, isRehearsal });
     // When the server shuts down, systemd may stop the unit before the next script has run.
     if (!keepsMemory) permit.mark('boot');
+    // From here, the reason for a failure reaches `holdfast why`. From the unit, only systemd's words would.
+    if (!isRehearsal) await start();
   },
   async before_stop() {
     if (env['HOLDFAST_ACTION'] === 'restart' || !keepsMemory) permit.mark('boot');
@@ -46,7 +53,7 @@ const verbs: Readonly<Record<string, () => Promise<void>>> = {
     const lines = await inspectGuest(guest, folder, env['HOLDFAST_STATE'] ?? '', keepsMemory);
     process.stdout.write(`${lines.join('\n')}\n`);
   },
-  start: async () => (await import('./service.ts')).startGuest(guest),
+  start,
   attend: async () => (await import('./service.ts')).attendGuest(guest),
   stop: async () => (await import('./service.ts')).stopGuest(guest),
 };

@@ -1,12 +1,12 @@
-/** Boots, saves, restores and ends a guest. What it prints goes to the journal of the guest's unit. */
+/** Boots, saves, restores and ends a guest. */
 import { readdirSync, readFileSync, statfsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../errors.ts';
-import { isActive, undefine } from './definition.ts';
-import { type Domain, readDomain } from './domain.ts';
+import { isActive, lostMedia, undefine } from './definition.ts';
+import { type Domain, readDomain, withoutMedia } from './domain.ts';
 import { GuestStore } from './store.ts';
-import { failureOf, runningXml, virsh, virshWithin } from './virsh.ts';
+import { failureOf, runningXml, virsh, virshWith, virshWithin } from './virsh.ts';
 
 /** This leaves room within the five minutes that a stop script has by default. */
 const shutdownMs = 240_000;
@@ -21,13 +21,25 @@ export const disksOf = ({ disks, nvram }: Domain): string[] =>
     ...(nvram === '' ? [] : [nvram]),
   ].filter((path) => path.startsWith('/'));
 
+/** Changes the description of the guest that its saved memory contains. */
+export async function editMemory(file: string, edit: (xml: string) => string): Promise<void> {
+  const xml = await virsh('save-image-dumpxml', '--security-info', file);
+  await virshWith(edit(xml), 'save-image-define', file);
+}
+
+async function restorePaused(store: GuestStore): Promise<void> {
+  const lost = store.hasDefinition ? lostMedia(readDomain((await store.details()).running)) : [];
+  if (lost.length > 0) await editMemory(store.claimedFile, (xml) => withoutMedia(xml, lost));
+  await virshWithin(0, 'restore', store.claimedFile, '--paused');
+}
+
 /** Leaves the guest paused, with its saved memory if that may be used. Returns what was done. */
 export async function startPaused(guest: string, store: GuestStore): Promise<string> {
   const memory = await store.claimMemory();
   if (memory === 'none') await store.dropMemory();
   let why = memory === 'outdated' ? 'a disk has changed since it was saved' : null;
   if (memory === 'usable') {
-    why = await failureOf(virshWithin(0, 'restore', store.claimedFile, '--paused'));
+    why = await failureOf(restorePaused(store));
     if (why === null) return `${guest} continues with its saved memory.`;
   }
   await virshWithin(0, 'start', '--domain', guest, '--paused', '--force-boot');

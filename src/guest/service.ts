@@ -3,19 +3,26 @@ import { existsSync, statSync, watch } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { exchange } from '../client/client.ts';
 import { messageOf } from '../errors.ts';
+import { paths } from '../system/paths.ts';
 import { define, isActive, recordDefinition, undefine } from './definition.ts';
+import { filesOf, readDomain } from './domain.ts';
+import { isStopped } from './health.ts';
+import { unreplicated } from './images.ts';
 import { libvirtFilesOf } from './names.ts';
 import { GuestNetwork } from './network.ts';
 import { Permit } from './permit.ts';
-import { destroy, save, shutDown, startPaused } from './power.ts';
+import { destroy, disksOf, save, shutDown, startPaused } from './power.ts';
 import { bootInSandbox } from './rehearsal.ts';
 import { GuestStore } from './store.ts';
-import { failureOf, virsh } from './virsh.ts';
+import { failureOf, runningXml, stateOf, virsh } from './virsh.ts';
 
 const lookMs = 1000;
 /** Clients wait while the lease has not begun, so its beginning is noticed sooner. */
 const eagerMs = 20;
+/** Changes come in bursts, and the standby must have applied them before it is inspected. */
+const settleMs = 3000;
 /** A few attempts fail whenever the guest is just ending. */
 const failuresTold = 10;
 
@@ -26,7 +33,6 @@ export async function startGuest(guest: string): Promise<void> {
   const store = new GuestStore(folder);
   if (isRehearsal) return bootInSandbox(guest, store);
   const network = new GuestNetwork(guest, module);
-  if (isActive(guest)) return network.guardCards();
   for (const why of await define(guest, store)) say(`libvirt has refused a snapshot: ${why}`);
   say(await startPaused(guest, store));
   // The guest must not run for a moment without its guard.
@@ -51,12 +57,36 @@ async function followLease(guest: string, network: GuestNetwork, store: GuestSto
   }
 }
 
+/** Returns a function that has the module inspected soon, if the verdict may have changed. */
+function inspector(guest: string, store: GuestStore): () => Promise<void> {
+  const path = `/api/v1/modules/${new Permit(guest).terms().module}/inspect`;
+  const inspect = () =>
+    exchange({ socketPath: paths().agentSocket }, { method: 'POST', path, timeoutMs: 120_000 });
+  let known: string | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  return async () => {
+    const { running, snapshots } = await store.details();
+    const facts = [
+      await store.definition(),
+      filesOf(readDomain(running)),
+      snapshots.length,
+      isStopped(await stateOf(guest)),
+    ].join();
+    if (facts !== (known ?? facts)) {
+      clearTimeout(timer);
+      timer = setTimeout(() => void failureOf(inspect()), settleMs);
+    }
+    known = facts;
+  };
+}
+
 /** Follows what an administrator does with virsh: guards new cards, and replicates the definition. */
 async function followChanges(guest: string, network: GuestNetwork, store: GuestStore) {
   const { definition, status, snapshots } = libvirtFilesOf(guest);
   const timeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
   let wake = (): void => undefined;
   for (const file of [definition, status]) watch(dirname(file), () => wake());
+  const inspectIfChanged = inspector(guest, store);
   let [seen, failures] = ['', 0];
   for (;;) {
     const woken = new Promise<void>((resolve) => {
@@ -65,7 +95,10 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
     try {
       const times = [definition, status, snapshots].map(timeOf).join();
       if (times === seen) network.lookAfter();
-      else await Promise.all([network.guardCards(), recordDefinition(guest, store)]);
+      else {
+        await Promise.all([network.guardCards(), recordDefinition(guest, store)]);
+        await inspectIfChanged();
+      }
       [seen, failures] = [times, 0];
     } catch (error) {
       seen = '';
@@ -87,7 +120,8 @@ export async function attendGuest(guest: string): Promise<void> {
 async function endGuest(guest: string, permit: Permit, store: GuestStore): Promise<void> {
   if (!isActive(guest) || permit.has('hung')) return destroy(guest);
   if (!permit.has('boot')) {
-    const why = await save(guest, store);
+    const [outside] = await unreplicated(guest, disksOf(readDomain(await runningXml(guest))));
+    const why = outside === undefined ? await save(guest, store) : `${outside} is not replicated`;
     if (why === null) return say(`The memory of ${guest} is saved.`);
     say(`${guest} is shut down, because its memory cannot be saved: ${why}`);
   }

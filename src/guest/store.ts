@@ -88,18 +88,25 @@ export class GuestStore {
     await replaceFile(this.#sealFile, await stampOf(disks), 0o600);
   }
 
+  /** Returns whether there is a complete memory whose disks have not changed. */
+  async hasUsableMemory(): Promise<boolean> {
+    const seal = await ifMissing<string | null>(readFile(this.#sealFile, 'utf8'), null);
+    if (seal === null) return false;
+    const disks = Array.from(seal.matchAll(/^\d+ \d+ (.*)$/gm), ([, path = '']) => path);
+    return seal === (await stampOf(disks).catch(() => null));
+  }
+
   /**
    * Returns whether the saved memory may be restored. It says so only once, even if this server
    * fails in the next moment, because a guest that has run on is ahead of that memory.
    */
   async claimMemory(): Promise<'none' | 'outdated' | 'usable'> {
-    const seal = await ifMissing<string | null>(readFile(this.#sealFile, 'utf8'), null);
-    if (seal === null) return 'none';
+    if (!existsSync(this.#sealFile)) return 'none';
+    const isUsable = await this.hasUsableMemory();
     await rm(this.#sealFile);
     await ifMissing(rename(this.memoryFile, this.claimedFile), undefined);
     await syncDirectory(this.#folder);
-    const disks = Array.from(seal.matchAll(/^\d+ \d+ (.*)$/gm), ([, path = '']) => path);
-    return seal === (await stampOf(disks).catch(() => null)) ? 'usable' : 'outdated';
+    return isUsable ? 'usable' : 'outdated';
   }
 
   async dropMemory(): Promise<void> {

@@ -9,7 +9,7 @@ import { processorOf } from '../guest/definition.ts';
 import { type Domain, type Problem, readDomain, tpmFolderOf } from '../guest/domain.ts';
 import { bootLacks, uplinksOf, whyNoRestore } from '../guest/fitness.ts';
 import { whySilent } from '../guest/health.ts';
-import { pathOf } from '../guest/inspection.ts';
+import { imageProblems, pathOf } from '../guest/images.ts';
 import { folderNameOf, guestPreset, isGuestName, libvirtFilesOf, unitOf } from '../guest/names.ts';
 import { activeGuests, askQemu, runningXml, virsh } from '../guest/virsh.ts';
 import type { Finding } from '../module/prerequisites.ts';
@@ -155,7 +155,7 @@ export async function discoverGuest(order: ProtectOrder): Promise<Application> {
   const running = await runningXml(name);
   const [live, defined] = [readDomain(running), readDomain(definition)];
   const files = await placesFor(name, [live, defined]);
-  const problems = [...live.problems, ...defined.problems];
+  const problems = [...live.problems, ...defined.problems, ...(await imageProblems(live))];
   if (files[0]?.isMoved !== true)
     throw refusal(
       problems[0] ?? { problem: 'it has no disk', remedy: 'Give it one that is a file.' },
@@ -186,20 +186,16 @@ export async function discoverGuest(order: ProtectOrder): Promise<Application> {
     whyBoot: blocker === undefined ? null : `QEMU cannot save it (${blocker})`,
   };
   const notes = live.cards
-    .filter(({ kind, device }) => kind === 'network' && !device.startsWith('macvtap'))
+    .filter(({ kind }) => kind === 'network')
     .map(
-      ({ source }) =>
-        `If libvirt's network ${source} is private to each host, as with NAT, clients do not follow the guest. A bridge to their network lets them.`,
+      ({ network }) =>
+        `libvirt's network ${network} is private to each host, so clients there do not follow the guest. A bridge to their network lets them.`,
     );
+  if (files.some((one) => !one.name.startsWith('/')))
+    notes.push('Its volumes leave their storage pools, and become ordinary files.');
   return {
-    ...{
-      guest,
-      directories,
-      notes: unique(notes),
-      mode: 'mirror',
-      ack: 'fsync',
-      hasUnknown: false,
-    },
+    ...{ guest, directories, notes: unique(notes) },
+    ...{ mode: 'mirror', ack: 'fsync', hasUnknown: false },
     ...{ presets: await readPresets([guestPreset]), units: [unitOf(name)], named: [name] },
     ...{ everywhere: [], tenants: [], unshared: [], stopped: [], onDemand: [], users: [] },
     ...{ ports: [], needed: [], compared: [], ignored: [] },
@@ -223,7 +219,7 @@ export async function surveyGuest(
     shared: [],
   };
   const whyBoot = isHost || lacks.length > 0 ? null : await whyNoRestore(live, cpu);
-  return { finding, uplinks: uplinksOf(defined), whyBoot };
+  return { finding, uplinks: uplinksOf(live), whyBoot };
 }
 
 interface GuestSurvey {

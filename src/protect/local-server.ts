@@ -496,7 +496,8 @@ export class LocalServer {
       everywhere.filter((unit) => !before.active.includes(unit)),
     );
     if (record.files.length > 0) await systemctl('try-restart', everywhere);
-    if (isKeeper && plan.guest !== undefined) notes.push(...(await resumeGuest(plan.guest)));
+    if (isKeeper && plan.guest !== undefined)
+      notes.push(...(await resumeGuest(plan.guest, record.isDone)));
     else if (isKeeper) notes.push(...(await this.#resume(record, record.serving)));
     else if (isAsBefore) {
       const copy =
@@ -506,7 +507,7 @@ export class LocalServer {
       notes.push(`${node} is as it was before.${copy}`, ...(await this.#resume(record, before)));
     } else
       notes.push(
-        `The services stay stopped and disabled on ${node}, because its copy in ${copies} may be outdated.`,
+        `${plan.guest ? 'The guest is not defined' : 'The services stay stopped and disabled'} on ${node}, because its copy in ${copies} may be outdated.`,
       );
     // The first server's own jobs are the very ones that the keeper now runs.
     const hasOwn = isAsBefore && (node !== plan.servers[0] || ending?.keeper === null);

@@ -5,19 +5,20 @@ import type { Invitation } from '../../src/contract/answers/users.ts';
 import { isAlive } from '../../src/lab/tool.ts';
 import { packageRoot } from '../../src/system/version.ts';
 import { accept, Visitor } from '../support/console/visitor.ts';
-import { sh } from '../support/lab/spoiled/world.ts';
+import { sh, textsOf } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../support/lab/systemd-host.ts';
 import { bootMs, Guest, GuestWorld, images } from './libvirt-world.ts';
 
 const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader>
   <nvram template='/usr/share/OVMF/OVMF_VARS_4M.fd'/>`;
 const tpm = `<tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm>`;
+const drive = `<disk type='file' device='cdrom'><target dev='sda' bus='sata'/><readonly/></disk>`;
 const variable = '/sys/firmware/efi/efivars/Motto-11111111-2222-4333-8444-555555555555';
 
 describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_400_000 }, () => {
   const world = new GuestWorld();
   const web = new Guest(world, 'web', { isQuick: true, os: firmware, devices: tpm });
-  const mail = new Guest(world, 'mail', { isQuick: true, number: 2 });
+  const mail = new Guest(world, 'mail', { isQuick: true, number: 2, devices: drive });
   const run = (script: string) => sh(world.primary, script);
   const untilRisk = (risk: RegExp) =>
     world.until(async () => assert.match(await world.inspected('web'), risk));
@@ -95,6 +96,29 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
     assert.deepEqual([await world.hostsOf(web), await world.hostsOf(mail)], [['s1'], ['s2']]);
     assert.deepEqual([web.connections, mail.connections], [1, 1]);
     assert.equal(await sh(world.standby, 'virsh snapshot-current --name mail'), 'before');
+  });
+
+  test('a CD that the other host lacks is ejected, and the guest keeps its memory', async () => {
+    await sh(
+      world.standby,
+      `truncate -s 1M ${images}/own.iso; virsh change-media mail sda ${images}/own.iso --insert --live --config`,
+    );
+    // Nobody asks for an inspection here.
+    await world.until(
+      async () =>
+        assert.match(
+          textsOf((await world.shown('mail')).risks),
+          /own\.iso, which is not replicated/,
+        ),
+      30_000,
+    );
+    await world.order('swap mail', world.standby);
+    await mail.isServed();
+    assert.equal(mail.connections, 1);
+    assert.doesNotMatch(
+      await run('virsh domblklist mail; virsh domblklist mail --inactive'),
+      /own\.iso/,
+    );
   });
 
   test('a changed definition, the variables of the firmware and the TPM survive a power pull', async () => {

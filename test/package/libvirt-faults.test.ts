@@ -167,7 +167,10 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
     await world.order('start db', standby);
     await isAlone();
     assert.notEqual(await guest.bootId(), boot, 'the memory was restored');
-    assert.match(await sh(primary, 'journalctl -u holdfast-vm-db'), /a disk has changed/);
+    assert.match(
+      await sh(primary, 'cat /var/log/holdfast/modules/db/*start_prim*'),
+      /a disk has changed/,
+    );
   });
 
   test('saved memory is used only once, even if the guest has written nothing since', async () => {
@@ -183,7 +186,10 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
     await world.holdfast('start db', world.standby);
     guest.startWriter();
     await isAlone();
-    const starts = await sh(world.primary, 'journalctl -u holdfast-vm-db -o cat | grep "^db "');
+    const starts = await sh(
+      world.primary,
+      'grep -h "^db " /var/log/holdfast/modules/db/*start_prim*',
+    );
     assert.equal(starts.split('\n').at(-1), 'db boots.', 'the memory was offered again');
   });
 

@@ -15,7 +15,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'memory is restored onto a disk that has changed',
-    edit: inPrograms('? "usable" : "outdated"', '? "usable" : "usable"'),
+    edit: inPrograms('isUsable ? "usable" : "outdated"', '"usable"'),
     test: underFaults('onto a disk that has changed'),
     seen: /the memory was restored/,
   },

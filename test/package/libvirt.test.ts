@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { sh } from '../support/lab/spoiled/world.ts';
+import { sh, textsOf } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd } from '../support/lab/systemd-host.ts';
 import { bootMs, Guest, GuestWorld, images } from './libvirt-world.ts';
 
@@ -40,12 +40,40 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.match(said, /its interface 02:00:00:00:99:99 of the type user/);
     assert.match(said, /s2.*needs the bridge dmz/);
     assert.match(said, /s2.*needs 4(\.0)? TiB of memory/);
-    await run('virsh define /run/guest.xml');
+    await run(`virsh define /run/guest.xml; cd ${images}
+      qemu-img create -q -f vmdk -o subformat=monolithicFlat old.vmdk 9M
+      qemu-img create -q -f qcow2 -o data_file=${images}/data.raw split.qcow2 9M
+      virsh attach-disk db ${images}/old.vmdk vdb --subdriver vmdk --live
+      virsh attach-disk db ${images}/split.qcow2 vdc --subdriver qcow2 --live`);
+    const split = await world.holdfast(command);
+    assert.match(split, /its disk vdb in the format vmdk may consist of further files/);
+    assert.match(split, /its disk vdc keeps its data in another file/);
+    await run('virsh detach-disk db vdb --live; virsh detach-disk db vdc --live');
+    await world.until(() => run('! virsh domblklist db | grep "vd[bc]"'));
     assert.match(await world.holdfast('protect --vm DB'), /HF-GUEST-001.*\n.*run here are: db/);
     assert.match(await world.holdfast(`${command} --vip 10.50.1.9`), /--vip.*with --vm/);
     await run(`chmod o+w ${images}`);
     assert.match(await world.holdfast(command), /not only root can change/);
     await run(`chmod o-w ${images}; test ! -e ${guest.folder}`);
+  });
+
+  test('a protect that fails puts the files back, and the guest runs again', async () => {
+    // This hook stands for anything that keeps QEMU from the guest's new folder.
+    const hook = '/etc/libvirt/hooks/qemu.d/deny';
+    const script =
+      '#!/bin/sh\n[ $2 != prepare ] || ! grep -q holdfast-db || { echo denied >&2; exit 1; }\n';
+    world.primary.writeFile(hook, script, 0o755);
+    const said = await world.holdfast(command);
+    await run(`rm ${hook}`);
+    assert.match(said, /HF-PROTECT-020.*denied/);
+    assert.doesNotMatch(
+      await run(`virsh dumpxml db; qemu-img info -U ${images}/db.qcow2`),
+      /holdfast-db/,
+    );
+    assert.match(await run('virsh dominfo db'), /Autostart: +enable/);
+    guest.reconnect();
+    await guest.isServed();
+    [firstBoot, guest.connections] = [await guest.bootId(), 1];
   });
 
   test('one command protects it, without ending a connection', async (t) => {
@@ -99,7 +127,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     // Three checks in a row would have restarted the module by now.
     await sleep(25_000);
     assert.deepEqual(await world.hostsOf(guest), []);
-    assert.match(await world.inspected('db'), /db is shut off/);
+    assert.match(textsOf((await world.shown('db')).risks), /db is shut off/);
     assert.equal(await restarts(), count);
     await world.settled('db');
     assert.equal(world.primary, primary);

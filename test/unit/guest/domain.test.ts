@@ -53,6 +53,9 @@ const refused = {
       "<backingStore type='block'><source dev='/dev/sdb'/></backingStore>",
     ),
   ],
+  'its disk vda in the format vmdk may consist of further files': [
+    disk("<source file='/a'/>").replace('qcow2', 'vmdk'),
+  ],
   'its disk vda is shareable or transient': [disk("<source file='/a'/>", '<shareable/>')],
   'its pci device 0x03 0x00 is passed through from the host': [
     "<hostdev type='pci'><source><address bus='0x03' slot='0x00'/></source></hostdev>",
