@@ -12,6 +12,10 @@ import { runningXml, stateOf } from './virsh.ts';
 /** The commands of virsh that end a state, by its first word. */
 const wakeUps: Readonly<Record<string, string>> = { paused: 'resume', pmsuspended: 'dompmwakeup' };
 
+/** A drive whose image is missing starts empty, so that image is not needed. */
+const neededBy = (domain: Domain): string[] =>
+  filesOf(domain).filter((path) => path.startsWith('/') && !domain.media.includes(path));
+
 async function inspectPrimary(guest: string, folder: string, defined: Domain): Promise<string[]> {
   const domains = [defined, ...(isActive(guest) ? [readDomain(await runningXml(guest))] : [])];
   const snapshots = (await snapshotsOf(guest)).flatMap(({ xml }) => filesOfSnapshot(xml));
@@ -23,6 +27,10 @@ async function inspectPrimary(guest: string, folder: string, defined: Domain): P
   for (const path of await unreplicated(guest, [...domains.flatMap(filesOf), ...snapshots]))
     lines.add(
       `risk ${guest} uses ${path}, which is not replicated. Move it to ${folder}, or take it away from the guest.`,
+    );
+  for (const path of neededBy(defined).filter((one) => !existsSync(one)))
+    lines.add(
+      `risk ${guest} would not boot again, because its definition names ${path}, which does not exist.`,
     );
   const state = await stateOf(guest);
   if (isStopped(state)) {
@@ -45,12 +53,9 @@ async function inspectStandby(
   const lacks = await bootLacks(guest, defined);
   const { running, cpu } = await store.details();
   const live = readDomain(running);
-  // A drive whose image is missing starts empty.
-  const needed = [defined, live].flatMap((one) =>
-    filesOf(one).filter((path) => !one.media.includes(path)),
-  );
-  for (const path of new Set(needed))
-    if (path.startsWith('/') && !existsSync(path)) lacks.push([`The guest needs ${path}.`]);
+  for (const path of await unreplicated(guest, [defined, live].flatMap(neededBy)))
+    if (!existsSync(path))
+      lacks.push([`The guest needs ${path}, which lies outside its folder on the primary.`]);
   for (const device of uplinksOf(live))
     if (textOf(`/sys/class/net/${device}/carrier`).trim() !== '1')
       lacks.push([`${device}, which leads to the guest's clients, has no link.`]);

@@ -13,7 +13,7 @@ export const guestOf = (units: string): string | undefined =>
 /** The replicated folder that a guest gets beside its disks. */
 export const folderNameOf = (guest: string): string => `holdfast-${guest}`;
 
-/** It exists while the module lets the guest run on this server. presets/libvirt/hook knows it too. */
+/** It exists while the module lets the guest run on this server. The preset's hook and unit know it too. */
 export const permitOf = (guest: string): string => `/run/holdfast-vm/${guest}`;
 
 export const libvirtFilesOf = (guest: string) => ({

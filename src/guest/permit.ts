@@ -11,11 +11,19 @@ export interface Terms {
   readonly isRehearsal: boolean;
 }
 
-/**
- * `leased`: the guest's frames pass. `answered`: it has passed a check. `hung`: it has failed them
- * for good. `boot`: the next stop must not save its memory. `kill`: that stop must not wait at all.
- */
-type Mark = 'leased' | 'answered' | 'hung' | 'boot' | 'kill';
+type Mark =
+  /** libvirt's hook lets the guest start. */
+  | 'attended'
+  /** The guest's frames pass. */
+  | 'leased'
+  /** It has passed a check. */
+  | 'answered'
+  /** It has failed them for good. */
+  | 'hung'
+  /** The next stop must not save its memory. */
+  | 'boot'
+  /** The next stop must not wait for its writes. */
+  | 'kill';
 
 export class Permit {
   readonly #guest: string;

@@ -45,6 +45,12 @@ export const failureOf = (work: Promise<unknown>): Promise<string | null> =>
     (error: Error) => error.message.replace(/^`virsh .*?` has failed: /, ''),
   );
 
+/** Starts libvirt if somebody has stopped it. If that fails, the next question says so. */
+export async function wakeLibvirt(): Promise<void> {
+  if ((await failureOf(virshWithin(10_000, 'uri'))) === null) return;
+  await execute('systemctl', ['start', 'libvirtd.service'], { env, timeout: 60_000 });
+}
+
 export const namesIn = (list: string): string[] => list.split('\n').filter((name) => name !== '');
 
 /** Returns the names of the guests that run or are paused. */

@@ -147,6 +147,30 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
     assert.equal(await sh(former, 'virsh list --all --name'), '');
   });
 
+  test('nor does virsh while the unit is stopped, when nobody would guard its cards', async () => {
+    await world.order('checker off db');
+    await sh(world.primary, `systemctl stop holdfast-vm-db; virsh define ${store}/definition.xml`);
+    assert.match(
+      await sh(world.primary, 'virsh start db 2>&1', false),
+      /while holdfast-vm-db is active/,
+    );
+    await sh(world.primary, 'systemctl start holdfast-vm-db');
+    await world.order('checker on db');
+    await isAlone();
+  });
+
+  test("the guest keeps its memory if its unit's process is killed, or libvirt is stopped", async () => {
+    const boot = await guest.bootId();
+    await sh(world.primary, 'systemctl kill --kill-whom=main --signal=KILL holdfast-vm-db');
+    await sleep(5000);
+    await isAlone();
+    await world.untilProtected('db');
+    await sh(world.primary, 'systemctl stop libvirtd.service "libvirtd*.socket"');
+    await world.swap('db');
+    await isAlone();
+    assert.equal(await guest.bootId(), boot);
+  });
+
   test('the guest moves when the cable of its bridge is pulled', async () => {
     const [{ standby }, boot] = [world, await guest.bootId()];
     await world.lab.unplug(world.primary.name, 0);

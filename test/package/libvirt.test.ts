@@ -42,7 +42,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.match(said, /s2.*needs 4(\.0)? TiB of memory/);
     await run(`virsh define /run/guest.xml; cd ${images}
       qemu-img create -q -f vmdk -o subformat=monolithicFlat old.vmdk 9M
-      qemu-img create -q -f qcow2 -o data_file=${images}/data.raw split.qcow2 9M
+      qemu-img create -q -f qcow2 -o data_file=${images}/data.raw split.qcow2 9M; chown libvirt-qemu old-flat.vmdk data.raw
       virsh attach-disk db ${images}/old.vmdk vdb --subdriver vmdk --live
       virsh attach-disk db ${images}/split.qcow2 vdc --subdriver qcow2 --live`);
     const split = await world.holdfast(command);
