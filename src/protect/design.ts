@@ -21,7 +21,7 @@ import {
 import type { Checks } from './checks.ts';
 import { unique } from './commands.ts';
 import type { Application } from './discover.ts';
-import { guestVariables } from './guest-plan.ts';
+import { guestLimits, guestVariables } from './guest-plan.ts';
 import { nameVariables } from './host-name.ts';
 import { isWildcard } from './ports.ts';
 
@@ -170,7 +170,7 @@ export function moduleXml(design: Design): string {
       : unlessEmpty(inspect({})),
     element(
       'user',
-      {},
+      app.guest ? guestLimits(app.guest) : {},
       ...Object.entries(vars).map(([name, value]) => element('var', { name, value })),
     ),
   );

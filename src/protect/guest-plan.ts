@@ -35,6 +35,7 @@ export interface FoundGuest extends Omit<PlannedGuest, 'keepsMemory'> {
   readonly health: string | undefined;
   readonly command: string | undefined;
   readonly problems: readonly Problem[];
+  readonly memoryBytes: number;
   /** The devices whose link is monitored. */
   readonly uplinks: readonly string[];
   /** Why a move cannot keep the guest's memory. */
@@ -182,6 +183,7 @@ export async function discoverGuest(order: ProtectOrder): Promise<Application> {
       ...placeProblems(files, folders),
       ...(await healthProblems(name, order)),
     ],
+    memoryBytes: live.memoryBytes,
     uplinks: [],
     whyBoot: blocker === undefined ? null : `QEMU cannot save it (${blocker})`,
   };
@@ -247,6 +249,12 @@ export function withAnswers(guest: FoundGuest, surveys: readonly GuestSurvey[]):
       guest.whyBoot ??
       (unable ? `${unable.node} could not restore it: ${unable.guest?.whyBoot}` : null),
   };
+}
+
+/** A script has five minutes by default, which may not suffice to replicate a large memory. */
+export function guestLimits({ memoryBytes }: FoundGuest): { nicestoptimeout?: string } {
+  const seconds = 30 * Math.ceil(memoryBytes / 2 ** 30);
+  return seconds > 300 ? { nicestoptimeout: `${seconds}s` } : {};
 }
 
 /** Returns the variables by which the scripts of the preset know the guest. */
