@@ -117,7 +117,7 @@ const unmovable = [
 
 function problemsOf(root: XmlNode): Problem[] {
   return unmovable.flatMap(([path, name, why, remedy]) =>
-    root.find(path).map((node) => ({ problem: `its ${String(node.eval(name))} ${why}`, remedy })),
+    root.find(path).map((node) => ({ problem: `its ${node.eval(name) as string} ${why}`, remedy })),
   );
 }
 

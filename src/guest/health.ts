@@ -20,6 +20,8 @@ export interface Silence {
 }
 
 const answerMs = 5000;
+/** A single late answer is no risk. */
+const silentMs = 20_000;
 /** A guest that is only under heavy load answers again by then. */
 const hangMs = 60_000;
 
@@ -101,12 +103,14 @@ export async function checkGuest(guest: string, permit: Permit, check: Check, re
   permit.unmark('hung');
   if (why === null) {
     permit.mark('answered');
+    permit.unmark('silent');
     return null;
   }
   const state = await stateOf(guest, answerMs).catch((error: unknown) =>
     /failed to get domain/.test(messageOf(error)) ? 'shut off (undefined)' : null,
   );
   const sinceMs = permit.ageMs('answered');
+  if ((sinceMs ?? 0) > silentMs) permit.mark('silent');
   const isMute = (sinceMs ?? 0) > hangMs && (await isAgentMute(guest, check));
   switch (judgeSilence({ state, sinceMs, isAgentMute: isMute }, rebootMs)) {
     case 'stopped':

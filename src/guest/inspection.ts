@@ -6,6 +6,7 @@ import { type Domain, filesOf, filesOfSnapshot, readDomain, tpmFolderOf } from '
 import { bootLacks, uplinksOf, whyNoRestore } from './fitness.ts';
 import { isStopped } from './health.ts';
 import { imageProblems, unreplicated } from './images.ts';
+import { Permit } from './permit.ts';
 import { GuestStore } from './store.ts';
 import { runningXml, stateOf } from './virsh.ts';
 
@@ -36,7 +37,8 @@ async function inspectPrimary(guest: string, folder: string, defined: Domain): P
   if (isStopped(state)) {
     lines.add(`risk ${guest} is ${state}, and so serves nobody.`);
     lines.add(`run virsh ${wakeUps[state.split(' ')[0] ?? ''] ?? 'start'} ${guest}`);
-  }
+  } else if (new Permit(guest).has('silent'))
+    lines.add(`risk ${guest} does not answer its check. It may be rebooting.`);
   for (const path of await unreplicated(guest, defined.hasTpm ? [tpmFolderOf(defined)] : [])) {
     lines.add(`risk The state of the TPM of ${guest} is not replicated.`);
     lines.add(`run holdfast protect --vm ${guest} --dir ${path}`);

@@ -18,6 +18,8 @@ type Mark =
   | 'leased'
   /** It has passed a check. */
   | 'answered'
+  /** It has failed several in a row since then. */
+  | 'silent'
   /** It has failed them for good. */
   | 'hung'
   /** The next stop must not save its memory. */

@@ -59,7 +59,8 @@ async function followLease(guest: string, network: GuestNetwork, store: GuestSto
 
 /** Returns a function that has the module inspected soon, if the verdict may have changed. */
 function inspector(guest: string, store: GuestStore): () => Promise<void> {
-  const path = `/api/v1/modules/${new Permit(guest).terms().module}/inspect`;
+  const permit = new Permit(guest);
+  const path = `/api/v1/modules/${permit.terms().module}/inspect`;
   const inspect = () =>
     exchange({ socketPath: paths().agentSocket }, { method: 'POST', path, timeoutMs: 120_000 });
   let known: string | undefined;
@@ -71,6 +72,7 @@ function inspector(guest: string, store: GuestStore): () => Promise<void> {
       filesOf(readDomain(running)),
       snapshots.length,
       isStopped(await stateOf(guest)),
+      permit.has('silent'),
     ].join();
     if (facts !== (known ?? facts)) {
       clearTimeout(timer);
@@ -86,6 +88,7 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
   const timeOf = (path: string) => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
   let wake = (): void => undefined;
   for (const file of [definition, status]) watch(dirname(file), () => wake());
+  const permit = new Permit(guest);
   const inspectIfChanged = inspector(guest, store);
   let [seen, failures] = ['', 0];
   for (;;) {
@@ -93,7 +96,7 @@ async function followChanges(guest: string, network: GuestNetwork, store: GuestS
       wake = resolve;
     });
     try {
-      const times = [definition, status, snapshots].map(timeOf).join();
+      const times = [...[definition, status, snapshots].map(timeOf), permit.has('silent')].join();
       if (times === seen) network.lookAfter();
       else {
         await Promise.all([network.guardCards(), recordDefinition(guest, store)]);

@@ -84,7 +84,11 @@ export class GuestStore {
   /** Declares that the saved memory is complete, and belongs to these disks as they are now. */
   async sealMemory(disks: readonly string[]): Promise<void> {
     const memory = await open(this.memoryFile);
-    await memory.sync().finally(() => memory.close());
+    try {
+      await memory.sync();
+    } finally {
+      await memory.close();
+    }
     await replaceFile(this.#sealFile, await stampOf(disks), 0o600);
   }
 

@@ -159,6 +159,9 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
       arguments: { path: '/bin/sh', arg: ['-c', 'sleep 1; echo c >/proc/sysrq-trigger'] },
     };
     await run(`virsh qemu-agent-command db '${JSON.stringify(crash)}'`);
+    await world.until(async () =>
+      assert.match(textsOf((await world.shown('db')).risks), /db does not answer its check/),
+    );
     await world.until(async () => assert.notEqual(await guest.bootId(), former), bootMs);
     guest.reconnect();
     await guest.isServed();
