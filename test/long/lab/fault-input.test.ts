@@ -199,8 +199,11 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     for (let i = 0; i < 500 && !(await full()); i++) await client.power(mode, 's3', 'spread', 1);
     assert.ok(await full());
     // There is no room either for what the node must store for its next start.
-    await client.applyConfig(mode, null);
+    const checker = (verb: string) =>
+      host.exec([`${packageRoot}/bin/holdfast`, 'checker', verb, mode]);
+    await checker('off');
     await alerted(farm, 's3', /^module\.invisible\.record$/);
+    await checker('on');
     await assertUnmoved(traffic, epochs);
     // An agent that starts again still finds what it needs.
     await killAgent(host);
