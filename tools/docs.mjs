@@ -1,6 +1,6 @@
 // `node tools/docs.mjs`, after `npm run build`: writes
-// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,faults,performance}.md from the
-// annotations of the schemas, the error registry, the fault table and the results of the
+// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,api-routes,faults,performance}.md from the
+// annotations of the schemas, the error registry, the routes, the fault table and the results of the
 // benchmarks, bench/results.md and a chart from those results, and schema/answers.json from the types of the API.
 // A test checks that the files are up to date.
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -17,6 +17,7 @@ import { parseResults } from '../dist/bench/suite/form.js';
 import { alertReference } from './docs-alerts.mjs';
 import { answerSchemas } from './docs-answers.mjs';
 import { faultReference } from './docs-faults.mjs';
+import { routeReference } from './docs-routes.mjs';
 
 const root = new URL('../', import.meta.url);
 const note = '<!-- Written by tools/docs.mjs; change the source, not this file. -->';
@@ -159,6 +160,7 @@ export function renderDocs() {
     ['docs/reference/errors.md', errorReference()],
     ['docs/reference/refusals.md', refusalReference()],
     ['docs/reference/alerts.md', alertReference(note)],
+    ['docs/reference/api-routes.md', routeReference(note)],
     ['docs/reference/faults.md', faultReference(note)],
     ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],

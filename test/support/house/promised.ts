@@ -55,7 +55,7 @@ function answerFieldsIn(text: string): Sections {
 
 /** The files that make promises, each with the function that finds them. */
 export const references: Readonly<Record<string, (text: string) => Sections>> = {
-  'docs/reference/api.md': (page) => ({ Routes: namesIn(page)['Routes'] ?? [] }),
+  'docs/reference/api-routes.md': (page) => ({ Routes: namesIn(page)['Routes'] ?? [] }),
   'docs/reference/cli.md': (page) => ({
     ...namesIn(page),
     Commands: page.match(/(?<=^### ).+/gm) ?? [],

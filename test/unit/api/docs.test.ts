@@ -23,8 +23,8 @@ const rows = (): string[] =>
   });
 
 describe('the description of the API', () => {
-  test('names every route in docs/reference/api.md, in their order', () => {
-    const lines = readFileSync('docs/reference/api.md', 'utf8').split('\n');
+  test('names every route in docs/reference/api-routes.md, in their order', () => {
+    const lines = readFileSync('docs/reference/api-routes.md', 'utf8').split('\n');
     const first = lines.indexOf('|---|---|---|---|', lines.indexOf('## Routes')) + 1;
     const table = rows();
     assert.deepEqual(lines.slice(first, first + table.length), table);
