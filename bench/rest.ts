@@ -22,7 +22,7 @@ const applications = `rm -rf /etc/postgresql/* /var/lib/postgresql/* /var/log/po
 /** A channel makes the sender of alerts run. It leads to a closed port of the server itself. */
 const alerts = `holdfast cluster config |
   sed 's|</cluster>|<alerts><webhook name="hook"/></alerts>&|' >/run/cluster.xml
-  holdfast cluster config /run/cluster.xml; echo http://127.0.0.1:9/ | holdfast alert secret hook`;
+  holdfast cluster config /run/cluster.xml; echo http://127.0.0.1:9/ | holdfast secret hook`;
 
 /** A pair of servers, with the unit of each of its modules. */
 interface Pair {

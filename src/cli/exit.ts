@@ -33,7 +33,7 @@ export const exitMeanings: readonly (readonly [number, string])[] = [
   [exitCodes.internal, 'an internal error; with `status -q`, any other error'],
   [
     exitCodes.noView,
-    '`backup exec` or `backup start` failed itself; otherwise the code is that of its command',
+    '`backup exec` or `backup open` failed itself; otherwise the code is that of its command',
   ],
 ];
 

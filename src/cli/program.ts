@@ -60,7 +60,6 @@ export async function buildProgram(run: Run, withLab: boolean, asJson = false): 
       getOutHelpWidth: () => run.io.columns,
       getErrHelpWidth: () => run.io.columns,
     })
-    .helpCommand('help [command]', 'show help for a command')
     .showSuggestionAfterError()
     .enablePositionalOptions()
     .exitOverride();
@@ -132,7 +131,8 @@ async function runCommand(args: readonly string[], io: Io): Promise<number> {
   const asJson = args.includes('--json');
   try {
     refuseBackupSlips(args, io.nowMs());
-    const program = await buildProgram(run, args[0] === 'lab', asJson);
+    const named = args[0] === 'help' ? args[1] : args[0];
+    const program = await buildProgram(run, named === 'lab', asJson);
     await program.parseAsync([...args], { from: 'user' });
   } catch (error) {
     reportError(io, error, asJson);

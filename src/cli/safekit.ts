@@ -66,7 +66,7 @@ export function meaningOf(
   }
   const own = sameName.has(command) ? command : renamed.get(command);
   if (own === undefined) {
-    const instead = advice.get(command) ?? 'See `holdfast --help` for the available commands.';
+    const instead = advice.get(command) ?? 'See `holdfast help --all` for the available commands.';
     throw new HoldfastError('HF-CLI-016', { command, advice: instead });
   }
   const isNamed = args.includes('-m') || module === undefined;

@@ -34,7 +34,7 @@ export interface BeatConfig {
 
 export interface Channel {
   readonly name: string;
-  /** The name under which `holdfast alert secret` stores what this channel must not show, or null. */
+  /** The name under which `holdfast secret` stores what this channel must not show, or null. */
   readonly secret: string | null;
 }
 

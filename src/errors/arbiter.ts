@@ -63,7 +63,7 @@ export const arbiterErrors = {
   },
   'HF-BUCKET-003': {
     sentence: '{node} has no credentials for the bucket',
-    hint: 'Add `--credentials FILE` to `holdfast cluster arbiter`, or store them first with `holdfast alert secret {name}`.',
+    hint: 'Add `--credentials FILE` to `holdfast cluster arbiter`, or store them first with `holdfast secret {name}`.',
   },
   'HF-BUCKET-004': {
     sentence: 'the arbiter needs the secret {name}',

@@ -78,7 +78,7 @@ export const backupRecoveryErrors = {
   },
   'HF-BACKUP-318': {
     sentence: '{module} has no secondary in sync that could rehearse a backup',
-    hint: '`holdfast backup start {module} -- true` starts the latest backup on any server.',
+    hint: '`holdfast backup open {module} -- true` starts the latest backup on any server.',
     http: 409,
   },
 } as const;

@@ -51,7 +51,7 @@ export const channelErrors = {
   },
   'HF-CHANNEL-001': {
     sentence: 'the secret cannot work: {problem}',
-    hint: 'Store it with `holdfast alert secret NAME`. docs/reference/alert-channels.md describes its form for each channel.',
+    hint: 'Store it with `holdfast secret NAME`. docs/reference/alert-channels.md describes its form for each channel.',
   },
   'HF-CHANNEL-002': {
     sentence: 'the receiver has not answered within {limit}',
@@ -75,7 +75,7 @@ export const channelErrors = {
   },
   'HF-CHANNEL-007': {
     sentence: 'the receiver refuses the credentials: {answer}',
-    hint: 'Check the user name in cluster.xml, and store the right secret with `holdfast alert secret NAME`.',
+    hint: 'Check the user name in cluster.xml, and store the right secret with `holdfast secret NAME`.',
   },
   'HF-CHANNEL-008': {
     sentence: 'the receiver refuses the content of the message: {answer}',

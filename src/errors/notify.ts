@@ -31,7 +31,7 @@ export const notifyErrors = {
   },
   'HF-NOTIFY-007': {
     sentence: 'the secret must be text of 1 to {max} characters, but the input {problem}',
-    hint: 'Type it when the command asks for it, or pass it on standard input: `holdfast alert secret NAME < FILE`.',
+    hint: 'Type it when the command asks for it, or pass it on standard input: `holdfast secret NAME < FILE`.',
   },
   'HF-NOTIFY-008': {
     sentence: 'there is already a channel called {name}',

@@ -2,11 +2,11 @@
 export const providerErrors = {
   'HF-PROVIDER-001': {
     sentence: 'the secret {name} cannot be used for {provider}: {reason}',
-    hint: 'Run `holdfast alert secret {name}`, and enter {content}.',
+    hint: 'Run `holdfast secret {name}`, and enter {content}.',
   },
   'HF-PROVIDER-002': {
     sentence: '{provider} refuses {request}: {reason}',
-    hint: 'Check the credentials and their permissions, which docs/operate/providers.md lists. `holdfast alert secret {name}` replaces them on all servers.',
+    hint: 'Check the credentials and their permissions, which docs/operate/providers.md lists. `holdfast secret {name}` replaces them on all servers.',
   },
   'HF-PROVIDER-003': {
     sentence: '{provider} has not carried out {request}: {reason}',

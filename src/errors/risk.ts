@@ -67,7 +67,7 @@ export const riskErrors = {
   },
   'HF-RISK-017': {
     sentence: 'the module is in maintenance on {node}, so its checks lead to no action',
-    hint: '`holdfast checker on {module} -H {node}` ends the maintenance.',
+    hint: '`holdfast maintenance off {module} -H {node}` ends the maintenance.',
   },
   'HF-RISK-018': {
     sentence: '{node} has an alert: {reason}',

@@ -394,7 +394,7 @@ const moduleKinds = {
   operator: ofModule(266, 'operator', 'shown', 'A module refuses to start until an operator has acted.', why, { hold: 'none' }),
   start: ofModule(233, 'start', 'shown', 'A module cannot be started at boot.', why),
   reboot: ofModule(234, 'reboot', 'no', 'A reboot was due, but is refused.', why, { hold: 'none' }),
-  maintenance: ofModule(235, 'maintenance', 'shown', 'A module is in maintenance: its checks lead to no action.', '`holdfast checker on {module}` ends it.'),
+  maintenance: ofModule(235, 'maintenance', 'shown', 'A module is in maintenance: its checks lead to no action.', '`holdfast maintenance off {module}` ends it.'),
   untried: ofModule(236, 'untried', 'no', 'A check has not succeeded since it was configured.', 'Correct it in userconfig.xml.'),
   config: ofModule(237, 'config', 'shown', 'A module has no valid configuration.', '`holdfast confcheck {module}` shows the errors.'),
   cluster: ofModule(238, 'cluster', 'yes', 'The configuration of a module does not fit cluster.xml any more.', '`holdfast confcheck {module}` shows the errors.'),

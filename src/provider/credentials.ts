@@ -22,7 +22,7 @@ export function tokenIn(secret: string | null): string {
   return token;
 }
 
-/** Lets `alert secret` refuse a value that cannot work. Leaked credentials can always be removed. */
+/** Lets `secret` refuse a value that cannot work. Leaked credentials can always be removed. */
 export function providerSecretUsers({ provider }: ModuleConfig): SecretUser[] {
   if (provider === undefined || provider.secret === '') return [];
   const check = (value: string | null): void => {

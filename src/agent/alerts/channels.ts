@@ -38,7 +38,7 @@ export class Channels {
   /** Returns why a channel cannot even try, or null. */
   lackOf({ secret }: Pick<ChannelConfig, 'secret'>): string | null {
     if (secret === null || this.#settings.secret(secret) !== null) return null;
-    return `its secret is missing; run \`holdfast alert secret ${secret}\``;
+    return `its secret is missing; run \`holdfast secret ${secret}\``;
   }
 
   /** Rejects with a DeliveryError. */

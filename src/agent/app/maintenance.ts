@@ -90,7 +90,7 @@ export class MaintenanceOrders {
       void this.#end(name, entry, 'its time is over');
       return;
     }
-    const text = `${name}: ${this.#text(maintenance)}; \`holdfast checker on -m ${name}\` ends it`;
+    const text = `${name}: ${this.#text(maintenance)}; \`holdfast maintenance off ${name}\` ends it`;
     this.#ports.alerts.set(alertId('maintenance', { module: name }), true, 'warning', text);
     const again = (): void => {
       const now = entry.record.value.maintenance;

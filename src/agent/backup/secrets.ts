@@ -1,4 +1,4 @@
-/** Keeps `alert secret` from removing or replacing what a repository needs. */
+/** Keeps `secret` from removing or replacing what a repository needs. */
 import { credentialsIn, credentialsSecretOf, repositoryOf } from '../../backup/repository.ts';
 import type { RepositoryUser } from '../../backup/repository.ts';
 import { idOf } from '../../backup/restic.ts';

@@ -127,7 +127,7 @@ function missingSecret(
     return [];
   } catch (error) {
     const text = `The virtual IP could not be moved, because ${messageOf(error)}.`;
-    return [{ state: 'missing', text, command: `holdfast alert secret ${secret}` }];
+    return [{ state: 'missing', text, command: `holdfast secret ${secret}` }];
   }
 }
 

@@ -30,7 +30,7 @@ import {
 /** A begin and an end, each within the longest time limit of a channel. */
 const testMs = 150_000;
 
-/** Adds `alert list|log|test|silence|secret`. */
+/** Adds `alert list|log|test|silence`, and `secret`, which can also be called as `alert secret`. */
 export function alertCommands(program: Command, run: Run): void {
   const alert = program
     .command('alert')
@@ -39,7 +39,12 @@ export function alertCommands(program: Command, run: Run): void {
   logCommand(alert, run);
   testCommand(alert, run);
   silenceCommand(alert, run);
-  secretCommand(alert, run);
+  secretCommand(alert, run, 'the same as `holdfast secret`');
+  secretCommand(
+    program,
+    run,
+    'store the password, URL or key of a channel, bucket or provider on all servers; it is read from standard input',
+  );
 }
 
 const listOf = (client: AgentClient) => client.ask<AlertList>({ method: 'GET', path: '/alerts' });
@@ -134,14 +139,8 @@ function silenceMs(value: string): number {
   throw new HoldfastError('HF-CLI-005', { value, expected, command: 'alert silence' });
 }
 
-function secretCommand(alert: Command, run: Run): void {
-  const command = withJson(
-    alert
-      .command('secret')
-      .description(
-        'store the password, URL or key of a channel, bucket or provider on all servers; it is read from standard input',
-      ),
-  )
+function secretCommand(parent: Command, run: Run, description: string): void {
+  const command = withJson(parent.command('secret').description(description))
     .argument('<name>', 'the name that the attribute `secret` gives in the configuration')
     .option('--remove', 'remove the secret');
   act(run, command, async (options: CommonOptions & { readonly remove?: boolean }, name = '') => {

@@ -1,4 +1,4 @@
-/** backup extract, start and rehearse: they use a backup while the application goes on. */
+/** backup extract, open and rehearse: they use a backup while the application goes on. */
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
@@ -108,10 +108,8 @@ async function runBeside({ enter, ended }: Started, words: readonly string[], us
   return code;
 }
 
-function startCommand(parent: Command, run: Run): void {
-  const command = parent
-    .command('start')
-    .description('start the application on a backup in a sandbox, and run a command there')
+function openCommand(command: Command, run: Run): void {
+  command
     .argument('<module>', 'the mirror')
     .argument('<command...>', 'the program and its arguments, after --; only its output is kept')
     .option(...atOption, 'latest')
@@ -173,6 +171,10 @@ function rehearseCommand(parent: Command, run: Run): void {
 
 export function backupRecoverCommands(backup: Command, run: Run): void {
   extractCommand(backup, run);
-  startCommand(backup, run);
+  for (const [name, text] of [
+    ['open', 'start the application on a backup in a sandbox, and run a command there'],
+    ['start', 'the same as `holdfast backup open`'],
+  ] as const)
+    openCommand(backup.command(name).description(text), run);
   rehearseCommand(backup, run);
 }

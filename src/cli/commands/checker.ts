@@ -1,4 +1,4 @@
-/** checker: maintenance, during which the checks of a module lead to no action. */
+/** maintenance and checker: begin and end a time in which a module's checks lead to no action. */
 import type { Command } from 'commander';
 import { parseDuration } from '../../config/values.ts';
 import { maintenanceMaxMs, maintenancePresetMs } from '../../core/checks/maintenance.ts';
@@ -12,15 +12,28 @@ interface CheckerOptions extends CommonOptions {
   readonly reason?: string;
 }
 
-/** Adds `checker on|off`. */
+/** The two commands, each with the word that begins a maintenance. */
+const spellings = [
+  {
+    name: 'maintenance',
+    begin: 'on',
+    text: 'begin or end a maintenance, in which a module’s checks lead to no action; it also ends by itself',
+  },
+  {
+    name: 'checker',
+    begin: 'off',
+    text: 'SafeKit’s name for `holdfast maintenance`: `checker off` begins a maintenance, and `checker on` ends it',
+  },
+] as const;
+type Spelling = (typeof spellings)[number];
+
+/** Adds `maintenance on|off` and its inverse, `checker off|on`. */
 export function checkerCommand(program: Command, run: Run): void {
-  const command = withNodes(
-    program
-      .command('checker')
-      .description(
-        'switch off the actions of a module’s checks for maintenance, which ends automatically, or switch them on again',
-      ),
-  )
+  for (const spelling of spellings) switchCommand(program, run, spelling);
+}
+
+function switchCommand(program: Command, run: Run, spelling: Spelling): void {
+  const command = withNodes(program.command(spelling.name).description(spelling.text))
     .argument('<switch>', 'on or off')
     .argument('[module]', 'the module; optional if the server has only one')
     .option('-m, --module <module>', 'the same as the argument')
@@ -30,13 +43,13 @@ export function checkerCommand(program: Command, run: Run): void {
     )
     .option('--reason <text>', 'why, for `status`, `why` and the alert');
   act(run, command, async (options: CheckerOptions, word, argument) => {
-    const order = orderOf(word ?? '', options);
+    const order = orderOf(spelling, word ?? '', options);
     await onNodes(
       run,
       options,
       async (client) =>
         client.maintain(
-          await chosenModule(client, `checker ${word}`, options.module ?? argument),
+          await chosenModule(client, `${spelling.name} ${word}`, options.module ?? argument),
           order,
         ),
       (module) => moduleLine(module, run.io.color),
@@ -45,13 +58,17 @@ export function checkerCommand(program: Command, run: Run): void {
 }
 
 /** Throws HF-CLI-005. */
-function orderOf(word: string, options: CheckerOptions): MaintenanceOrder | null {
+function orderOf(
+  { name, begin }: Spelling,
+  word: string,
+  options: CheckerOptions,
+): MaintenanceOrder | null {
   const refuse = (value: string, expected: string): never => {
-    throw new HoldfastError('HF-CLI-005', { value, expected, command: 'checker' });
+    throw new HoldfastError('HF-CLI-005', { value, expected, command: name });
   };
   if (word !== 'on' && word !== 'off') refuse(word, 'on or off');
-  if (word === 'on') {
-    if (options.for !== undefined) refuse(options.for, '`off` together with --for');
+  if (word !== begin) {
+    if (options.for !== undefined) refuse(options.for, `\`${begin}\` together with --for`);
     return null;
   }
   const { reason = '' } = options;

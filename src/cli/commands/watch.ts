@@ -246,7 +246,7 @@ function resultText(
   }
   const next = [
     [`holdfast status -m ${module}`, 'shows the checks'],
-    [`holdfast checker off -m ${module} --for 1h`, 'before you work on it'],
+    [`holdfast maintenance on ${module} --for 1h`, 'before you work on it'],
     [`holdfast unwatch ${module}`, `ends this; ${unit} keeps running`],
   ];
   const width = Math.max(...next.map(([command = '']) => command.length));

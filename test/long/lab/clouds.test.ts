@@ -59,7 +59,7 @@ const ways: Record<string, (world: World) => Promise<string>> = {
     const { endpoint, storeSecret } = await startProvider(lab, 'aws', [vip]);
     const arrival = `aws:${region},endpoint=${endpoint}`;
     const tooEarly = sh(primary, `holdfast float ${vip} --arrival ${arrival}`);
-    await assert.rejects(tooEarly, /holdfast alert secret aws/);
+    await assert.rejects(tooEarly, /holdfast secret aws/);
     await storeSecret(cluster);
     return arrival;
   },

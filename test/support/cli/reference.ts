@@ -11,6 +11,7 @@ This page is generated from the commands: \`UPDATE=1 npm test -- cli/reference\`
 need no agent say so. With \`-H NODE\`, the agent passes the command on to another node of the cluster. \`-H n1,n2\` or \`-H '*'\`
 runs it on several nodes at once, if its option says \`<nodes>\`, and prints each result under the name of its node.
 
+\`holdfast --help\` lists the usual commands, \`holdfast help --all\` lists all of them, and \`holdfast help COMMAND\` explains one.
 The name of the module can be omitted if the server has only one.
 
 \`--json\` prints the result as one JSON value. For several nodes, this is a list of \`{"node", "result"}\` or \`{"node", "error"}\`

@@ -46,10 +46,10 @@ test('man shows every command and both files without a warning', async () => {
   assert.match(stdout, /2027-01-15 +USERCONFIG\.XML\(5\)/);
 });
 
-test('--help names farms and mirrors, and puts the commands into groups', async () => {
+test('help --all names farms and mirrors, and puts the commands into groups', async () => {
   const fake = fakeIo(new FakeNode('n1'));
   let text = '';
-  assert.equal(await main(['--help'], { ...fake.io, out: (more) => (text += more) }), 0);
+  assert.equal(await main(['help', '--all'], { ...fake.io, out: (more) => (text += more) }), 0);
   assert.match(text, /farms that balance in the kernel, and\s+mirrors/);
   assert.match(text, /\nSet up:\n {2}cluster [^]*\nMirrors:\n {2}swap /);
   assert.match(text, /^Where to begin:\n(.+\n)* {2}holdfast protect (.+\n)+ {2}holdfast doctor /);
@@ -90,6 +90,7 @@ test('Tab completes commands, options, choices and files without an agent', asyn
     'holdfast watch --greeting=re': 'dis ',
     'holdfast failover -H n1 of': 'f ',
     'holdfast failover --host=n1 of': 'f ',
+    'holdfast maintenance of': 'f ',
     'holdfast swap no': 'sync ',
     'holdfast cluster config bash-c': 'ompletion/',
     'holdfast module install postg': 'resql ',

@@ -33,3 +33,15 @@ test('checker: what cannot be meant is refused, with what can', async () => {
     assert.ok(!node.asked.some(([name]) => name === 'maintain'));
   }
 });
+
+test('maintenance on and off are checker off and on', async () => {
+  const node = new FakeNode('n1');
+  const last = () => node.asked.findLast(([name]) => name === 'maintain');
+  assert.equal((await cli(node, ['maintenance', 'on', 'web', '--for', '2h'])).code, 0);
+  assert.deepEqual(last(), ['maintain', 'web', { forMs: 2 * hour, reason: '' }]);
+  assert.equal((await cli(node, ['maintenance', 'off', 'web'])).code, 0);
+  assert.deepEqual(last(), ['maintain', 'web', null]);
+  const { code, err } = await cli(node, ['maintenance', 'off', '--for', '1h']);
+  assert.equal(code, 64);
+  assert.match(err, /`on` together with --for/);
+});
