@@ -119,7 +119,7 @@ describe('a major upgrade of PostgreSQL', {
   });
 
   test('clients never get the abandoned version, and get every row of the new one', async () => {
-    const [first = '', rest = ''] = upgrade.split(/(?=holdfast checker on)/);
+    const [first = '', rest = ''] = upgrade.split(/(?=holdfast maintenance off)/);
     await sh(world.primary, first);
     await world.until(() => sql('INSERT INTO t VALUES (3)'));
     assert.match(await world.inspected(), /data directory on port 5432/);
