@@ -1,5 +1,5 @@
 // `node tools/docs.mjs`, after `npm run build`: writes
-// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,api-routes,faults,performance}.md from the
+// docs/reference/{cluster.xml,userconfig.xml,errors,refusals,alerts,api-routes,faults,metrics,performance}.md from the
 // annotations of the schemas, the error registry, the routes, the fault table and the results of the
 // benchmarks, bench/results.md and a chart from those results, and schema/answers.json from the types of the API.
 // A test checks that the files are up to date.
@@ -18,6 +18,7 @@ import { alertReference } from './docs-alerts.mjs';
 import { answerSchemas } from './docs-answers.mjs';
 import { faultReference } from './docs-faults.mjs';
 import { routeReference } from './docs-routes.mjs';
+import { metricReference } from './docs-metrics.mjs';
 
 const root = new URL('../', import.meta.url);
 const note = '<!-- Written by tools/docs.mjs; change the source, not this file. -->';
@@ -162,6 +163,7 @@ export function renderDocs() {
     ['docs/reference/alerts.md', alertReference(note)],
     ['docs/reference/api-routes.md', routeReference(note)],
     ['docs/reference/faults.md', faultReference(note)],
+    ['docs/reference/metrics.md', metricReference(note)],
     ['packaging/HOLDFAST-MIB.txt', mibText()],
     ['schema/answers.json', answerSchemas()],
     ['docs/reference/performance.md', performanceText(measured(), note)],

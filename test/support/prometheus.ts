@@ -34,7 +34,7 @@ export function assertMetrics(
   const missing = wanted.filter((name) => !new RegExp(`^${name}[{ ]`, 'm').test(all));
   assert.ok(wanted.length > 0);
   assert.deepEqual(missing, [], 'named by the rules or the dashboard, but not written');
-  const listed = new Set(namesIn(read('docs/operate/prometheus.md')));
+  const listed = new Set(namesIn(read('docs/reference/metrics.md')));
   const families = namesIn(all.match(/^# TYPE \S+/gm)?.join('\n') ?? '');
   assert.deepEqual(
     families.filter((name) => !listed.has(name)),

@@ -27,6 +27,8 @@ export function writeBackup(page: MetricsPage, module: string, status: BackupSta
   gauge('rehearsal_failed', '1 if the last rehearsal of a backup has failed.', hasFailed);
   for (const kind of backupWorkKinds) {
     const isRunning = work.some((one) => one.kind === kind);
-    gauge('running', '1 while such work is under way on any server.', isRunning, { kind });
+    gauge('running', '1 while any server runs a backup, prune, rehearsal or restore.', isRunning, {
+      kind,
+    });
   }
 }

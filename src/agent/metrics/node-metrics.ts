@@ -28,9 +28,6 @@ export interface NodeMetrics {
   readonly devices: readonly FarmDevice[];
 }
 
-/** The figures of the peer channel that can also decrease. */
-const channelGauges = new Set(['connected', 'incoming', 'queued_bytes']);
-
 /** Returns all metrics of a running agent. */
 export function agentMetrics(
   agent: Pick<Agent, 'status' | 'detection'>,
@@ -50,14 +47,13 @@ export function writeNodeMetrics(node: NodeMetrics, page = new MetricsPage()): s
   for (const module of node.status.modules) writeModule(page, module);
   writeBeat(page, node);
   writeDetection(page, node.detection);
-  for (const [name, value] of Object.entries(node.channel)) {
-    if (channelGauges.has(name)) {
-      page.gauge(`holdfast_peer_channel_${name}`, 'Current state of the peer channel.', value);
-      continue;
-    }
-    page.counter('holdfast_peer_channel_total', 'Peer channel, by outcome.', value, {
-      what: name,
-    });
+  const { connected = 0, incoming = 0, queued_bytes: queued = 0, ...outcomes } = node.channel;
+  page.gauge('holdfast_peer_channel_connected', 'Connections to other agents.', connected);
+  page.gauge('holdfast_peer_channel_incoming', 'Connections from other agents.', incoming);
+  page.gauge('holdfast_peer_channel_queued_bytes', 'Bytes that wait to be sent to them.', queued);
+  for (const [what, value] of Object.entries(outcomes)) {
+    const help = 'Connections and messages between the agents, by outcome.';
+    page.counter('holdfast_peer_channel_total', help, value, { what });
   }
   for (const device of node.devices) {
     const { reasons, rules } = device.counters();
@@ -131,7 +127,12 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
   page.gauge('holdfast_farm_members', 'Members of the view.', farm.members.length, labels);
   for (const group of farm.groups) {
     const byGroup = { ...labels, group: group.name };
-    page.gauge('holdfast_farm_buckets', 'Buckets that this node owns.', group.buckets, byGroup);
+    page.gauge(
+      'holdfast_farm_buckets',
+      'Buckets that this node owns, of 4096.',
+      group.buckets,
+      byGroup,
+    );
     page.gauge(
       'holdfast_farm_holding',
       'Buckets kept for old connections.',
@@ -144,7 +145,7 @@ function writeModule(page: MetricsPage, module: ModuleStatus): void {
 
 function writeFloat(page: MetricsPage, module: string, float: FloatStatus): void {
   for (const role of ['holder', 'standby', 'unfit']) {
-    const help = '1 for the role of this node for floating addresses, and 0 for the others.';
+    const help = '1 for the role of this node: holder, standby or unfit; 0 for the others.';
     page.gauge('holdfast_float_role', help, Number(role === float.role), { module, role });
   }
   page.gauge('holdfast_float_priority', 'Priority of this node.', float.priority, { module });
@@ -156,7 +157,7 @@ function writeFloat(page: MetricsPage, module: string, float: FloatStatus): void
 
 function writeProtection(page: MetricsPage, module: string, protection: Protection): void {
   for (const verdict of ['protected', 'atRisk', 'down']) {
-    const help = '1 for the present verdict on the module, and 0 for the others.';
+    const help = '1 for the present verdict: protected, atRisk or down; 0 for the others.';
     page.gauge('holdfast_module_verdict', help, Number(verdict === protection.verdict), {
       module,
       verdict,
@@ -165,7 +166,7 @@ function writeProtection(page: MetricsPage, module: string, protection: Protecti
   for (const accepted of [false, true]) {
     const { length } = protection.risks.filter((risk) => risk.accepted === accepted);
     const labels = { module, accepted: String(accepted) };
-    page.gauge('holdfast_module_risks', 'Reasons why the module is not protected.', length, labels);
+    page.gauge('holdfast_module_risks', 'Number of risks of the module.', length, labels);
   }
 }
 
@@ -240,7 +241,7 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
   );
   gauge(
     'takeover_seconds',
-    'Estimated time that this backlog adds to a takeover.',
+    'Estimated time that this backlog adds to a takeover; absent while unknown.',
     engine.takeoverMs,
     1e-3,
   );
@@ -251,13 +252,13 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
   );
   gauge(
     'sync_p50_seconds',
-    'Median time that synchronous writes wait for the secondary.',
+    'Median time that synchronous writes wait for the secondary, since the engine started.',
     engine.syncP50Us,
     1e-6,
   );
   gauge(
     'sync_p99_seconds',
-    '99th percentile of the time that synchronous writes wait for the secondary.',
+    '99th percentile of the time that synchronous writes wait, since the engine started.',
     engine.syncP99Us,
     1e-6,
   );
@@ -274,7 +275,11 @@ function writeReplica(page: MetricsPage, module: string, replica: ReplicaStatus)
   gauge('resync_read_bytes', 'Read from files by this resynchronisation.', engine.resyncRead);
   gauge('resync_left_bytes', 'Data that it still has to send.', engine.resyncLeft);
   gauge('resync_bytes_per_second', 'Its rate during the last seconds.', engine.resyncRate);
-  gauge('resync_left_seconds', 'Time that it will probably still take.', engine.resyncSecondsLeft);
+  gauge(
+    'resync_left_seconds',
+    'Time that it will probably still take; 0 while unknown.',
+    engine.resyncSecondsLeft,
+  );
   gauge('undo_bytes', 'Data kept for undoing an unfinished resynchronisation.', engine.undoBytes);
   counter('mark_writes', 'Marks written to disk before a change.', engine.markWrites);
   counter('syncs', 'Synchronous writes that waited for the secondary.', engine.syncs);
@@ -351,7 +356,7 @@ function writeBeat(page: MetricsPage, { beat, status }: NodeMetrics): void {
     agent_restarts: beat.agentRestarts,
   };
   for (const [what, value] of Object.entries(counters)) {
-    page.counter('holdfast_heartbeat_total', 'Heartbeats, by outcome.', value, { what });
+    page.counter('holdfast_heartbeat_total', 'Heartbeats and leases, by outcome.', value, { what });
   }
   page.gauge(
     'holdfast_heartbeat_lateness_seconds',

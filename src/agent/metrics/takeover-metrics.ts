@@ -65,11 +65,16 @@ export class TakeoverMetrics {
         const wallMs = lastWallMs[kind];
         if (wallMs === undefined) continue;
         const name = 'holdfast_last_takeover_timestamp_seconds';
-        page.gauge(name, 'When this server last took over.', wallMs / 1000, { module, kind });
+        page.gauge(
+          name,
+          'When this server last took over, as far as its journal reaches.',
+          wallMs / 1000,
+          { module, kind },
+        );
       }
       page.histogram(
         'holdfast_takeover_duration_seconds',
-        'Time that clients waited when this server took over.',
+        'Time until the virtual IP opened when this server took over, if it could tell.',
         {
           buckets: bounds.map((bound, at) => [bound, within[at] ?? 0]),
           count: counts.timed,
@@ -77,7 +82,7 @@ export class TakeoverMetrics {
         },
         { module },
       );
-      const returned = 'How often the service was down and returned on this server.';
+      const returned = 'How often the service was down and returned on this server, also by order.';
       page.counter('holdfast_module_restarts_total', returned, byKind.restart, { module });
       for (const [action, times] of counts.actions) {
         const help = 'Automatic actions that followed from failed checks and scripts.';

@@ -33,7 +33,7 @@ export class SecondLag {
     for (const [module, { seen, apartMs }] of this.#modules) {
       const lagMs = nowMs - (apartMs ?? seen[0]?.atMs ?? nowMs);
       const help =
-        'Age of the oldest change that the secondary lacks, or time since it was in sync.';
+        'Age of the oldest change that the secondary lacks, or time since it was in sync. It is up to 6 s too low, and begins at 0 with a new agent.';
       page.gauge('holdfast_replica_lag_seconds', help, Math.round(lagMs) / 1000, { module });
     }
   }
