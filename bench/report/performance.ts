@@ -308,7 +308,7 @@ function summary(results: readonly Result[]): string {
 - In one trial, [a busy PostgreSQL](#postgresql-after-a-power-failure) with checkpoints every 30 s committed again after ${commit('Holdfast')} s. Patroni needed ${commit('Patroni')} s.
 - [A synced write](#writes) of 4 KiB takes ${write('fsync')} µs instead of ${write('bare')} µs, plus your network's round trip. GlusterFS takes ${write('GlusterFS')} µs.
 - PostgreSQL with 8 clients commits ${pgbench('fsync')} transactions a second instead of ${pgbench('bare')}, and ${pgbench('PostgreSQL')} with its own replication.
-- Unpacking [many small files](#small-files-and-many-writers) takes ${unpack('fsync')} ms instead of ${unpack('bare')} ms.
+- Unpacking [many small files](#small-files-and-many-writers) takes ${unpack('strict')} ms instead of ${unpack('bare')} ms with \`ack="strict"\`, which \`protect\` chooses unless it knows that the application syncs its data. With \`ack="fsync"\`, it takes ${unpack('fsync')} ms.
 - [A returning secondary](#resynchronisation) that lacks a tenth of the data is sent ${sent('10.0 %')} times that amount.
 - [At rest](#at-rest), a server with a protected PostgreSQL and an nginx farm uses ${cost('rest-processor')} % of a core, and Holdfast ${cost('rest-memory')} MiB of memory, plus up to 50 MiB for the code of Node.js.
 
