@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.ts';
+import { manualFolder } from '../system/manual.ts';
 import { allowDistantHosts } from '../system/outbound.ts';
 import { paths } from '../system/paths.ts';
 import { packageRoot } from '../system/version.ts';
@@ -18,7 +19,7 @@ function fail(cause: unknown): void {
 }
 
 allowDistantHosts();
-const pages = new Pages(join(packageRoot, 'dist/page'));
+const pages = new Pages(join(packageRoot, 'dist/page'), manualFolder);
 let server: ConsoleServer | null = null;
 let updated = Promise.resolve();
 const link = new AgentLink(paths().consoleSocket, () => {

@@ -1,4 +1,4 @@
-/** The files of the page. They are read once, so no request reaches the disk. */
+/** The files of the page and of the manual. They are read once, so no path of a request reaches the disk. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { extname, join } from 'node:path';
 
@@ -31,9 +31,15 @@ export interface Page {
 
 export class Pages {
   readonly #files = new Map<string, Buffer>();
+  readonly #manualFolder: string | undefined;
+  #manual: Pages | undefined;
 
-  /** Reads a folder. If it does not exist, there are no pages. */
-  constructor(folder: string) {
+  /**
+   * Reads a folder. If it does not exist, there are no pages. The manual is served below `/manual/`, and takes memory
+   * only once somebody has asked for it.
+   */
+  constructor(folder: string, manualFolder?: string) {
+    this.#manualFolder = manualFolder;
     let entries: readonly string[] = [];
     try {
       entries = readdirSync(folder, { recursive: true, withFileTypes: true })
@@ -47,7 +53,11 @@ export class Pages {
 
   /** Returns the page for a path such as `/app.js`, in an encoding that the browser accepts, or null. */
   find(path: string, acceptEncoding: string): Page | null {
-    const name = path === '/' ? 'index.html' : path.slice(1);
+    if (this.#manualFolder !== undefined && path.startsWith('/manual/')) {
+      this.#manual ??= new Pages(this.#manualFolder);
+      return this.#manual.find(path.slice('/manual'.length), acceptEncoding);
+    }
+    const name = path.slice(1) + (path.endsWith('/') ? 'index.html' : '');
     const plain = this.#files.get(name);
     const type = types[extname(name)];
     if (plain === undefined || type === undefined) return null;

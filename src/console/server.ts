@@ -103,6 +103,8 @@ function build(
       await forwarder.forward(request, reply, session, from);
     });
   });
+  // The manual's links are relative, so its address needs the slash.
+  app.get('/manual', (_request, reply) => reply.redirect('manual/'));
   app.setNotFoundHandler((request, reply) => {
     const [path = ''] = request.url.split('?');
     const page = pages.find(path, request.headers['accept-encoding']?.toString() ?? '');

@@ -67,6 +67,7 @@ function assertListsItsCode(contents: Contents): void {
   for (const name of [
     'preact',
     '@preact/signals-core',
+    'minisearch',
     'pako',
     'nan',
     'libxml2',

@@ -20,6 +20,7 @@ import os from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { formerFolders, forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
+import { buildManual, manualSources } from './manual.mjs';
 import { buildPage, pageSources } from './page.mjs';
 import { sbomName, sbomOfArchive } from './sbom.mjs';
 import { writeModuleScripts } from './shell.mjs';
@@ -314,6 +315,18 @@ function buildConsolePage() {
   writeFileSync(stamp, hash);
 }
 
+/** Builds dist/manual/ if a page or the generator has changed. */
+function buildManualSite() {
+  const hash = hashOf(
+    manualSources.flatMap((path) => (statSync(path).isFile() ? path : filesBelow(path))),
+  );
+  const stamp = join(root, 'dist/.manual-sources');
+  if (stampIs(stamp, hash)) return;
+  rmSync(stamp, { force: true });
+  buildManual(hash);
+  writeFileSync(stamp, hash);
+}
+
 /** Writes the bill of materials that npm packs. */
 function writeSbom() {
   const sources = ['build/.holdfast-sources', 'dist/.page-sources', 'tools/lib/sbom.mjs'];
@@ -340,6 +353,7 @@ export async function build(groups) {
   hardenAddons();
   copyAddons();
   buildConsolePage();
+  buildManualSite();
   buildNative();
   writeSbom();
   await others;

@@ -20,7 +20,7 @@ const engines = [
   ...['holdfast-observer', 'observer.bpf.o'],
   ...['holdfast-mosquitto.so', 'holdfast-host-name.so', 'lab_tool', 'replica_tool'],
 ];
-const folders = ['dist/programs', 'dist/page', 'modules', 'presets', 'schema'];
+const folders = ['dist/programs', 'dist/page', 'dist/manual', 'modules', 'presets', 'schema'];
 /** The benchmarks read these. */
 const benchFolders = ['bench/report/assets', 'test/fixtures/modules'];
 /** The addons that load in only one major version of Node.js. */
@@ -78,6 +78,7 @@ export function copyLicenses(folder) {
     ...boundAddons,
     'preact',
     '@preact/signals',
+    'minisearch',
   ];
   for (const from of withDependencies(names)) {
     const files = readdirSync(join(root, from)).sort();

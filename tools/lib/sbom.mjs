@@ -23,12 +23,12 @@ export function sourcesOfBundle(file) {
   return readFileSync(file, 'utf8').match(/(?<=^\/\/ )\S*node_modules\/\S+$/gm) ?? [];
 }
 
-/** Returns the packages that contain these paths, and those that are part of the page and of the addons. */
+/** Returns the packages that contain these paths, and those that are part of the page, the manual and the addons. */
 export function npmComponents(paths) {
   const { packages } = readJson('package-lock.json');
-  const page = Object.values(readJson('dist/.page.json').outputs).flatMap(({ inputs }) =>
-    Object.keys(inputs),
-  );
+  const page = ['dist/.page.json', 'dist/.manual.json']
+    .flatMap((record) => Object.values(readJson(record).outputs))
+    .flatMap(({ inputs }) => Object.keys(inputs));
   const folders = [...paths, ...page, 'node_modules/nan', 'node_modules/node-addon-api'].flatMap(
     (path) => /(?:node_modules\/.*)?node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [],
   );

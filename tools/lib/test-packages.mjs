@@ -20,6 +20,7 @@ export function testPackages() {
     'build/.holdfast-sources',
     'dist/programs/.holdfast-sources',
     'dist/.page-sources',
+    'dist/.manual-sources',
   ];
   const files = [...stamps, 'package.json', 'README.md', 'CHANGELOG.md'].map((path) =>
     join(root, path),
