@@ -68,6 +68,7 @@ import type {
   RoleChange,
   ScriptRun,
   Takeover,
+  Usage,
 } from './history-answers.ts';
 import type { Operation, Preview } from '../contract/answers/operation.ts';
 import type { Overview, ServerSummary, ServerView } from '../contract/answers/overview.ts';
@@ -210,6 +211,7 @@ export interface JsonAnswers {
   readonly FormerText: FormerText;
   readonly Health: Health;
   readonly History: History;
+  readonly Usage: Usage;
   readonly Invitation: Invitation;
   readonly IssuedReader: IssuedReader;
   readonly IssuedToken: IssuedToken;

@@ -2,6 +2,7 @@
 export type { RoleChange } from '../core/history/role-change.ts';
 export type { Takeover, TakeoverPart } from '../core/history/takeover-timing.ts';
 export type { History } from '../agent/history/time-series.ts';
+export type { Usage } from '../agent/history/sampling.ts';
 export type { QuarantinedFile } from '../agent/mirror/quarantine/quarantine.ts';
 export type { QuarantineView } from '../agent/mirror/quarantine/listing.ts';
 export type { AddressTraffic } from '../agent/network/traffic.ts';

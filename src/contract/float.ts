@@ -18,4 +18,6 @@ export interface FloatStatus {
   /** The priority of this server, with the weights of its tracks. */
   readonly priority: number;
   readonly tracks: readonly TrackStatus[];
+  /** Present on a holder that has taken the addresses from another server since its agent started. */
+  readonly taken?: { readonly from: string; readonly wallMs: number };
 }

@@ -25,6 +25,7 @@ const later: Readonly<Record<string, () => Promise<Page>>> = {
   servers: async () => (await import('./pages/server.tsx')).ServerPage,
   wall: async () => (await import('./pages/wall.tsx')).Wall,
   activity: async () => (await import('./pages/activity.tsx')).Activity,
+  'module-state': async () => (await import('./pages/module-state.tsx')).ModuleState,
   'module-backups': async () => (await import('./pages/backups.tsx')).Backups,
   'module-charts': async () => (await import('./pages/charts.tsx')).Charts,
   'module-log': async () => (await import('./pages/log.tsx')).ModuleLog,
@@ -74,11 +75,11 @@ function Place() {
   const [first = '', second = '', third = ''] = parts;
   if (first === '') return <Overview />;
   if (first === 'modules' && second !== '') {
-    const tab = `module-${third}`;
+    const tab = later[`module-${third}`] === undefined ? 'module-state' : `module-${third}`;
     return (
       // Without a key, the state of one module's page would be taken over by the page of the next one.
       <ModulePage key={second} name={second} tab={third}>
-        {later[tab] === undefined ? null : <Later name={tab} parts={parts} />}
+        <Later key={tab} name={tab} parts={parts} />
       </ModulePage>
     );
   }

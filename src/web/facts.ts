@@ -9,7 +9,6 @@ export function factsOf(status: ModuleStatus): readonly Fact[] {
     ...(status.float ? floatFacts(status) : farmFacts(status)),
     ...mirrorFacts(status),
     ...cardFacts(status),
-    ...checkFacts(status),
     ...(status.loopCount === 0
       ? []
       : [
@@ -25,20 +24,12 @@ export function factsOf(status: ModuleStatus): readonly Fact[] {
   ];
 }
 
-const trackWords = { init: 'no result yet', up: 'succeeds', down: 'fails' } as const;
-
 function floatFacts({ farm, float }: ModuleStatus): readonly Fact[] {
   if (farm === null || float === undefined) return [];
   return [
     [farm.vips.length === 1 ? 'Address' : 'Addresses', list(farm.vips)],
     ['Holder', float.holder ?? 'none'],
     ['Priority', String(float.priority)],
-    ...float.tracks.map(
-      ({ name, state, weight }): Fact => [
-        `Track ${name}`,
-        trackWords[state] + (weight === 0 ? '' : `, weight ${weight}`),
-      ],
-    ),
   ];
 }
 
@@ -123,16 +114,4 @@ function cardFacts({ cards = [] }: ModuleStatus): readonly Fact[] {
     'Address',
     `${list(addrs)} on ${device ?? 'no card'}${why === '' ? '' : `: ${why}`}`,
   ]);
-}
-
-function checkFacts({ resources }: ModuleStatus): readonly Fact[] {
-  const all = Object.entries(resources);
-  if (all.length === 0) return [];
-  const down = all.filter(([, state]) => state === 'down').map(([name]) => name);
-  return [
-    [
-      'Monitors',
-      down.length === 0 ? `${all.length}, none reports a failure` : `failing: ${list(down)}`,
-    ],
-  ];
 }

@@ -7,6 +7,7 @@ import type { ModuleSummary, ServerView } from '../contract/answers/overview.ts'
 import type { Readiness } from '../contract/agent.ts';
 import type { DrillReport, Protection } from '../contract/protection.ts';
 import { bytes, duration, list, plural } from './lib/text.ts';
+import type { Tone } from './parts/state.tsx';
 import { hasCode } from '../messages/reason.ts';
 
 /** How well a module does as a whole. `weak`: it serves, but the next failure could end that. */
@@ -40,63 +41,79 @@ export const gaveUp = ({ state, readiness, codes = [] }: ModuleSummary): boolean
   readiness === 'NotReady' &&
   codes.some((code) => hasCode(code, ['action', 'gaveUp', 'leftStopped']));
 
+type Meaning = readonly [Tone, string];
+
 /** Returns what a module does on one server, in a few words. */
-export function meaning(module: ModuleSummary): string {
+export const meaning = (module: ModuleSummary): string => stateOf(module)[1];
+
+/** Returns those words with their tone, so that the two cannot disagree. tones.ts adds the risks and the alerts. */
+export function stateOf(module: ModuleSummary): Meaning {
   const { mode, state, readiness } = module;
-  if (gaveUp(module)) return 'Stopped after failures';
-  if (state === 'STOP' && module.evacuated) return 'Evacuated';
-  if (state === 'STOP') return readiness === 'Transient' ? 'Stopping' : 'Stopped';
-  if (state === 'WAIT') return readiness === 'Transient' ? 'Starting or stopping' : 'Waiting';
+  const isMoving = readiness === 'Transient';
+  if (gaveUp(module)) return ['bad', 'Stopped after failures'];
+  if (state === 'STOP') {
+    // A module that somebody has stopped is not a failure.
+    const text = module.evacuated ? 'Evacuated' : isMoving ? 'Stopping' : 'Stopped';
+    return [isMoving ? 'moving' : 'idle', text];
+  }
+  if (state === 'WAIT') return isMoving ? ['moving', 'Starting or stopping'] : ['bad', 'Waiting'];
   if (module.float !== undefined) return floatMeaning(module);
   if (mode === 'farm') return farmMeaning(module);
   if (mode === 'mirror') return mirrorMeaning(module);
-  return readiness === 'Ready' ? 'Running' : readiness === 'Transient' ? 'Starting' : 'Not working';
+  if (isMoving) return ['moving', 'Starting'];
+  return readiness === 'Ready' ? ['good', 'Running'] : ['bad', 'Not working'];
 }
 
-function floatMeaning({ float, farm, readiness, addrs = [] }: ModuleSummary): string {
-  if (float?.role === 'holder') return `Holds the ${addrs.length > 1 ? 'addresses' : 'address'}`;
-  if (float?.role === 'standby') return 'Standby, can take over';
-  if (farm?.draining === true) return 'Drained: does not take over';
-  return readiness === 'Transient' ? 'Starting' : 'Cannot take over';
+function floatMeaning({ float, farm, readiness, addrs = [] }: ModuleSummary): Meaning {
+  const tone = readiness === 'Ready' ? 'good' : readiness === 'Transient' ? 'moving' : 'bad';
+  if (float?.role === 'holder')
+    return [tone, `Holds the ${addrs.length > 1 ? 'addresses' : 'address'}`];
+  if (float?.role === 'standby') return [tone, 'Standby, can take over'];
+  if (farm?.draining === true) return ['idle', 'Drained: does not take over'];
+  return readiness === 'Transient' ? ['moving', 'Starting'] : ['bad', 'Cannot take over'];
 }
 
-function farmMeaning({ farm, readiness }: ModuleSummary): string {
-  if (farm?.draining === true) return 'Drained: no new clients';
-  if (readiness === 'Transient') return 'Starting';
-  if (readiness === 'NotReady') return 'Answers nobody';
+function farmMeaning({ farm, readiness }: ModuleSummary): Meaning {
+  if (farm?.draining === true) return ['idle', 'Drained: no new clients'];
+  if (readiness === 'Transient') return ['moving', 'Starting'];
+  if (readiness === 'NotReady') return ['bad', 'Answers nobody'];
+  if (farm?.serving === false) return ['warn', 'Runs, but takes no clients'];
   const share = farm?.share ?? 0;
-  if (farm?.serving === false || share === 0) return 'Ready, without clients';
-  return share === 1
-    ? 'Answers all clients'
-    : `Answers ${Math.round(share * 100)} % of the clients`;
+  if (share === 0) return ['good', 'Ready, without clients'];
+  const whom = share === 1 ? 'all clients' : `${Math.round(share * 100)} % of the clients`;
+  return ['good', `Answers ${whom}`];
 }
 
-function mirrorMeaning({ state, readiness, mirror, protection }: ModuleSummary): string {
+function mirrorMeaning({ state, readiness, mirror, protection }: ModuleSummary): Meaning {
   if (state === 'PRIM' || state === 'ALONE') {
-    if (readiness === 'Transient') return 'Taking over';
-    if (readiness === 'NotReady') return 'Does not serve';
-    return state === 'PRIM' ? 'Serves; the copy is up to date' : 'Serves, without a second copy';
+    if (readiness === 'Transient') return ['moving', 'Taking over'];
+    if (readiness === 'NotReady') return ['bad', 'Does not serve'];
+    return state === 'PRIM'
+      ? ['good', 'Serves; the copy is up to date']
+      : ['warn', 'Serves, without a second copy'];
   }
   const resync = mirror?.resync ?? null;
   if (resync !== null) {
     const left = resync.leftMs === null ? '' : `, about ${duration(resync.leftMs)}`;
-    return `Is brought up to date: ${bytes(resync.leftBytes)} left${left}`;
+    return ['moving', `Is brought up to date: ${bytes(resync.leftBytes)} left${left}`];
   }
   if (readiness === 'Ready') {
-    if (mirror?.failover === false) return 'Up to date; takeover is off';
+    if (mirror?.failover === false) return ['warn', 'Up to date; takeover is off'];
     const risks = protection?.risks ?? [];
     if (
       risks.some(
         ({ blocksSwap, reason }) => blocksSwap || [arbiterRisk, drillRisk].includes(reason.code),
       )
     )
-      return 'Up to date, but a takeover may fail';
+      return ['warn', 'Up to date, but a takeover may fail'];
     const arbiter = mirror?.arbiterNode;
     return arbiter === undefined
-      ? 'Up to date, can take over'
-      : `Up to date; takes over only while ${arbiter} runs`;
+      ? ['good', 'Up to date, can take over']
+      : ['good', `Up to date; takes over only while ${arbiter} runs`];
   }
-  return readiness === 'Transient' ? 'Is brought up to date' : 'Cannot take over';
+  return readiness === 'Transient'
+    ? ['moving', 'Is brought up to date']
+    : ['bad', 'Cannot take over'];
 }
 
 interface At {
@@ -107,7 +124,13 @@ interface At {
 
 const doNot = ({ length }: readonly string[]): string => (length === 1 ? 'does not' : 'do not');
 
-const serving = ['UP', 'PRIM', 'ALONE'];
+/** Returns whether a module is in a state that answers clients. They may still be unable to reach it. */
+export const claimsToServe = ({ state, readiness }: ModuleSummary): boolean =>
+  ['UP', 'PRIM', 'ALONE'].includes(state) && readiness === 'Ready';
+
+/** Returns the name of the state. A bare UP would read like good news on a server that is not ready. */
+export const stateWord = ({ state, readiness }: ModuleSummary): string =>
+  readiness === 'NotReady' && state !== 'STOP' && state !== 'WAIT' ? `${state}, not ready` : state;
 
 export const verdictWords = { protected: 'Protected', atRisk: 'At risk', down: 'Down' } as const;
 
@@ -137,9 +160,7 @@ export function backupsOf(
  */
 export function protectionOf(module: string, servers: readonly ServerView[]): Protection | null {
   const all = copiesOf(module, servers).filter(({ protection }) => protection !== undefined);
-  const active = all.filter(
-    ({ state, readiness }) => serving.includes(state) && readiness === 'Ready',
-  );
+  const active = all.filter(claimsToServe);
   const worried = active.find(({ protection }) => protection?.verdict !== 'protected');
   return (worried ?? active[0] ?? all[0])?.protection ?? null;
 }
@@ -159,9 +180,7 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
   });
   const heard = all.filter(({ isSilent }) => !isSilent);
   const silent = all.filter(({ isSilent }) => isSilent).map(({ node }) => node);
-  const good = heard.filter(
-    ({ module: { state, readiness } }) => serving.includes(state) && readiness === 'Ready',
-  );
+  const good = heard.filter((one) => claimsToServe(one.module));
   const verdict = (health: Health, text: string): Verdict => ({ module, health, text });
   const silence = silent.length === 0 ? '' : `; ${list(silent)} ${doNot(silent)} answer`;
   if (good.length === 0) {

@@ -41,7 +41,11 @@ export function buildPage() {
     ...['--entry-names=[name]-[hash]', '--chunk-names=part-[hash]', '--asset-names=[name]-[hash]'],
   ]);
   const metafile = JSON.parse(readFileSync(record, 'utf8'));
-  for (const name of readdirSync(folder)) compress(name, readFileSync(join(folder, name)));
+  // The main style sheet contains those of all parts, whose own copies no browser loads.
+  for (const name of readdirSync(folder)) {
+    if (/^part-.*\.css$/.test(name)) rmSync(join(folder, name));
+    else compress(name, readFileSync(join(folder, name)));
+  }
   const outputs = Object.entries(metafile.outputs);
   const [script, { cssBundle }] = outputs.find(
     ([, { entryPoint }]) => entryPoint === 'src/web/main.tsx',

@@ -65,6 +65,9 @@ export class FloatFarm extends Farm {
   #isPublishDue = false;
   #practiceDueMs = 0;
   #isOver = false;
+  /** The last server that was known to hold the addresses. */
+  #holder: string | null = null;
+  #taken: FloatStatus['taken'];
 
   constructor(
     config: ModuleConfig,
@@ -244,6 +247,7 @@ export class FloatFarm extends Farm {
       role: isOpen ? 'holder' : this.#isFit ? 'standby' : 'unfit',
       priority: this.#priority,
       tracks: this.#tracks.status(),
+      ...(isOpen && this.#taken && { taken: this.#taken }),
     };
   }
 
@@ -351,6 +355,7 @@ export class FloatFarm extends Farm {
     const quiet = maskOf(state.others.filter(isQuiet));
     if ((quiet & ~this.#quiet) !== 0n) this.#reclaim();
     this.#quiet = quiet;
+    this.#noteHolder();
     this.#assignment.follow(this.#mayMove ? 'holder' : null);
     const hasFault = this.#isFaulty || this.yieldsPort;
     const word = this.#addresses.isOpen ? 'MASTER' : hasFault ? 'FAULT' : 'BACKUP';
@@ -358,6 +363,14 @@ export class FloatFarm extends Farm {
     this.#waiter.changed();
     this.#ports.changed();
     if (word === 'BACKUP' && this.#isFit) this.#practise();
+  }
+
+  #noteHolder(): void {
+    const { holder, role } = this.floatStatus();
+    const from = this.#holder;
+    if (holder === null || holder === from) return;
+    this.#holder = holder;
+    this.#taken = role === 'holder' && from !== null ? { from, wallMs: Date.now() } : undefined;
   }
 
   /** Calculates a takeover and discards it. Otherwise, clients would wait while that code is compiled. */

@@ -12,7 +12,7 @@ import { Figures, type History, type Span, spans } from './time-series.ts';
 import { FiguresFile } from './time-series-file.ts';
 import { checkPlace } from '../mirror/quarantine/location.ts';
 import type { QuarantineView, restoreFiles, viewQuarantine } from '../mirror/quarantine/listing.ts';
-import { Sampling, type SamplingPorts, seriesNamed } from './sampling.ts';
+import { memoryUsed, Sampling, type SamplingPorts, seriesNamed, type Usage } from './sampling.ts';
 import { TrafficBook } from '../network/traffic.ts';
 
 export interface HistoryPorts extends SamplingPorts {
@@ -41,6 +41,7 @@ export class NodeHistory {
   readonly #ports: HistoryPorts;
   readonly #figures = new Figures();
   readonly #file: FiguresFile;
+  #sampling: Sampling | null = null;
   /** Ends with the last question about a quarantine. */
   #asked: Promise<unknown> = Promise.resolve();
 
@@ -54,7 +55,8 @@ export class NodeHistory {
   async start(): Promise<void> {
     const slot = Math.floor(Date.now() / spans['7d'].stepMs);
     await this.#file.load(slot, (summary) => this.#figures.restore(summary, seriesNamed));
-    const sampling = new Sampling(this.#ports);
+    const sampling = new Sampling(this.#ports, this.#ports.paths.state);
+    this.#sampling = sampling;
     this.#collect(sampling);
     setInterval(() => this.#collect(sampling), spans['1h'].stepMs).unref();
   }
@@ -75,6 +77,10 @@ export class NodeHistory {
   history(module: string | null, span: Span): History {
     if (module !== null) this.#module(module);
     return this.#figures.history(module ?? '', span, Date.now());
+  }
+
+  usage(): Usage {
+    return this.#sampling?.usage() ?? { processor: null, memory: memoryUsed(), disks: [] };
   }
 
   /** Returns the takeovers of a module that the journal still contains, newest first. Throws HF-MODULE-002. */

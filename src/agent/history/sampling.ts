@@ -15,6 +15,24 @@ export interface SamplingPorts {
   readonly bootMs: () => number;
 }
 
+/** How busy a server is, and how full its disks are. */
+export interface Usage {
+  /** In percent, during the last 5 s. Null until the second measurement. */
+  readonly processor: number | null;
+  /** In percent. */
+  readonly memory: number;
+  /**
+   * The file systems of the replicated directories, and that of Holdfast's own state, whose `module` is null. They are
+   * measured every minute, and every 5 s while somebody asks. A disk that does not respond is missing.
+   */
+  readonly disks: readonly {
+    readonly module: string | null;
+    readonly dir: string;
+    readonly usedBytes: number;
+    readonly freeBytes: number;
+  }[];
+}
+
 const mean = { way: 'mean' } as const;
 const restarts: Series = { name: 'restarts', title: 'Automatic actions', unit: '', way: 'sum' };
 
@@ -75,13 +93,23 @@ export class Sampling {
   #beforeMs = 0;
   readonly #syncs = new Map<string, ReadonlyMap<number, number>>();
   readonly #actions = new Map<string, number>();
-  #disks: ReadonlyMap<string, number> = new Map();
+  readonly #stateDir: string | null;
+  #disks: Usage['disks'] = [];
+  #processor: number | null = null;
+  #isAsked = false;
   #isLooking = false;
   #round = 0;
 
-  constructor(ports: SamplingPorts) {
+  constructor(ports: SamplingPorts, stateDir: string | null = null) {
+    this.#stateDir = stateDir;
     this.#ports = ports;
     ports.agent.onEvent((event) => this.#onEvent(event));
+  }
+
+  /** Returns the latest figures, and lets the next round look at the disks again. */
+  usage(): Usage {
+    this.#isAsked = true;
+    return { processor: this.#processor, memory: memoryUsed(), disks: this.#disks };
   }
 
   /** Returns the figures since the last call. */
@@ -99,13 +127,18 @@ export class Sampling {
       sample.set(module.name, { series: catalogue[module.float ? 'float' : module.mode], values });
     }
     this.#actions.clear();
-    if (this.#round++ % disksEach === 0) void this.#lookAtDisks(modules);
-    const disks = [...this.#disks.keys()].map(diskSeries);
+    if (this.#round++ % disksEach === 0 || this.#isAsked) void this.#lookAtDisks(modules);
+    this.#isAsked = false;
+    const disks = this.#replicated.map(({ dir }) => diskSeries(dir));
     sample.set('', { series: [...catalogue.server, ...disks], values: this.#server(seconds) });
     this.#before = this.#now;
     this.#now = new Map();
     this.#beforeMs = nowMs;
     return sample;
+  }
+
+  get #replicated(): Usage['disks'] {
+    return this.#disks.filter(({ module }) => module !== null);
   }
 
   #onEvent(record: EventRecord): void {
@@ -179,12 +212,16 @@ export class Sampling {
     const [busy, all] = processorTicks();
     const rise = { busy: this.#rise('busy', busy), all: this.#rise('all', all) };
     const isKnown = rise.busy !== null && rise.all !== null && rise.all > 0;
+    this.#processor = isKnown ? (100 * (rise.busy ?? 0)) / (rise.all ?? 1) : null;
     return {
-      processor: isKnown ? (100 * (rise.busy ?? 0)) / (rise.all ?? 1) : null,
-      memory: 100 * (1 - freemem() / totalmem()),
+      processor: this.#processor,
+      memory: memoryUsed(),
       lost: this.#rate('lost', lost, seconds),
       ...Object.fromEntries(
-        [...this.#disks].map(([directory, used]) => [`${diskPrefix}${directory}`, used]),
+        this.#replicated.map(({ dir, usedBytes, freeBytes }) => [
+          `${diskPrefix}${dir}`,
+          (100 * usedBytes) / (usedBytes + freeBytes),
+        ]),
       ),
     };
   }
@@ -195,27 +232,45 @@ export class Sampling {
    */
   async #lookAtDisks(modules: readonly ModuleStatus[]): Promise<void> {
     if (this.#isLooking) {
-      this.#disks = new Map();
+      this.#disks = [];
       return;
     }
-    const directories = modules.flatMap(({ replica }) => replica?.directories ?? []);
-    const found = new Map<string, number>();
-    this.#isLooking = true;
-    if (directories.length > 0) {
-      const { stdout } = await execute('stat', ['-f', '-c', '%b %f %a %n', '--', ...directories]);
-      for (const line of stdout.split('\n')) {
-        const [, blocks, free, left, directory] = /^(\d+) (\d+) (\d+) (.+)$/.exec(line) ?? [];
-        // As `df` counts: what only root may use counts as used.
-        const used = Number(blocks) - Number(free);
-        if (directory !== undefined && used + Number(left) > 0) {
-          found.set(directory, (100 * used) / (used + Number(left)));
-        }
-      }
+    const places = [
+      ...modules.flatMap(placesOf),
+      ...(this.#stateDir === null
+        ? []
+        : [{ module: null, dir: this.#stateDir, real: this.#stateDir }]),
+    ];
+    if (places.length === 0) {
+      this.#disks = [];
+      return;
     }
-    this.#disks = found;
+    this.#isLooking = true;
+    const paths = places.map(({ real }) => real);
+    const { stdout } = await execute('stat', ['-f', '-c', '%S %b %f %a %n', '--', ...paths]);
+    const lines = [...stdout.matchAll(/^(\d+) (\d+) (\d+) (\d+) (.+)$/gm)];
+    this.#disks = places.flatMap(({ module, dir, real }) => {
+      const line = lines.find((one) => one[5] === real) ?? [];
+      const [, unit = 0, blocks = 0, free = 0, left = 0] = line.map(Number);
+      // As `df` counts: what only root may use is neither used nor free.
+      const [usedBytes, freeBytes] = [unit * (blocks - free), unit * left];
+      return usedBytes + freeBytes > 0 ? { module, dir, usedBytes, freeBytes } : [];
+    });
     this.#isLooking = false;
   }
 }
+
+/** A primary's mount reports the smaller space of both servers, so the disk is reached through the engine's descriptor. */
+function placesOf({ name: module, replica }: ModuleStatus) {
+  const { worker = 0, rootFds = [] } = engineStatus(replica?.engine);
+  return (replica?.directories ?? []).map((dir, at) => {
+    const fd = worker > 0 ? rootFds[at] : undefined;
+    return { module, dir, real: fd === undefined ? dir : `/proc/${worker}/fd/${fd}` };
+  });
+}
+
+/** Returns the part of the memory that is in use, in percent. */
+export const memoryUsed = (): number => 100 * (1 - freemem() / totalmem());
 
 /** Returns how long the processors have been busy, and all of their time, in ticks. */
 function processorTicks(): readonly [number, number] {

@@ -74,7 +74,7 @@ function moduleSummary(module: ModuleStatus, sinceWallMs: number | null): Module
     ...(evacuated && { evacuated }),
     ...(addrs.length > 0 && { addrs }),
     farm: farmSummary(module),
-    ...(float && { float: { role: float.role } }),
+    ...(float && { float: { role: float.role, ...(float.taken && { taken: float.taken }) } }),
     mirror: mirrorSummary(module),
     ...(backup && { backup }),
     ...(protection && {

@@ -40,6 +40,14 @@ export function historyRoutes(context: RouteContext): Route[] {
       query: HistoryQuery,
       handle: ({ query }) => json(past.history(null, query.span)),
     }),
+    {
+      method: 'GET',
+      path: '/usage',
+      role: 'monitor',
+      summary: 'The present load of this server, and the space on its disks',
+      answer: 'Usage',
+      handle: () => json(past.usage()),
+    },
     route({
       method: 'GET',
       path: '/traffic',

@@ -75,7 +75,7 @@ export interface ModuleSummary {
   readonly addrs?: readonly string[];
   readonly farm: FarmSummary | null;
   /** Present if the module has floating addresses. */
-  readonly float?: Pick<FloatStatus, 'role'>;
+  readonly float?: Pick<FloatStatus, 'role' | 'taken'>;
   readonly mirror: MirrorSummary | null;
   /** Present if the mirror has a repository for backups. */
   readonly backup?: BackupStatus;

@@ -12,10 +12,9 @@ export interface Polled<T> {
   readonly errors: ReadonlyMap<string, unknown>;
 }
 
-/** Keeps asking all servers that answer, and asks at once when `round` changes. */
-export function usePolled<T>(path: string, round = 0): Polled<T> {
+/** Keeps asking the servers, by default all that answer, and asks at once when `round` changes. */
+export function usePolled<T>(path: string, round = 0, nodes = answering()): Polled<T> {
   const [state, setState] = useState<Polled<T>>({ answers: new Map(), errors: new Map() });
-  const nodes = answering();
   useEffect(() => {
     const stop = new AbortController();
     const { signal } = stop;

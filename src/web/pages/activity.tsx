@@ -9,7 +9,7 @@ import { may } from '../lib/session.ts';
 import { Days } from '../parts/days.tsx';
 import { Fresh, Older } from '../parts/feed.tsx';
 import { Missing } from '../parts/missing.tsx';
-import { upper } from '../parts/notice.tsx';
+import { Code, upper } from '../parts/notice.tsx';
 import { Mark } from '../parts/state.tsx';
 import '../styles/lists.css';
 import '../styles/timeline.css';
@@ -131,7 +131,7 @@ function Line({ order }: { readonly order: GivenOrder }) {
         <p class="muted">{plain(giverOf(order))}</p>
         {error !== null && (
           <p>
-            {upper(plain(error.message))} <span class="code">{error.code}</span>
+            {upper(plain(error.message))} <Code code={error.code} />
           </p>
         )}
       </div>

@@ -17,6 +17,7 @@ import { ArbiterSection } from '../parts/arbiter.tsx';
 import { Copy } from '../parts/copy.tsx';
 import { ErrorNotice, Notice, RecordText, upper } from '../parts/notice.tsx';
 import { Mark, type Tone } from '../parts/state.tsx';
+import { isFault, toneOfServer } from '../tones.ts';
 import '../styles/lists.css';
 
 const pollMs = 3000;
@@ -65,7 +66,9 @@ function Servers({ cluster: { nodes } }: { readonly cluster: ClusterStatus }) {
       <h2 id="servers">Servers</h2>
       <ul class="list">
         {nodes.map((node) => {
-          const [tone, text] = reachOf(node);
+          const [reach, text] = reachOf(node);
+          const view = server(node.node);
+          const tone = reach === 'good' && view !== null ? toneOfServer(view) : reach;
           return (
             <li key={node.node}>
               <Mark tone={tone} />
@@ -75,6 +78,7 @@ function Servers({ cluster: { nodes } }: { readonly cluster: ClusterStatus }) {
                 </a>
                 <p class="muted">
                   {text}
+                  {tone !== reach && isFault(tone) && ', but needs attention'}
                   {node.admits && '. Admits other servers'}
                 </p>
               </div>

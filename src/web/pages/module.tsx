@@ -1,21 +1,12 @@
-/** One module: what it does on each server, why, and what can be ordered. */
+/** What all pages of a module share: its verdict and the tabs. */
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import type { ModuleStatus } from '../../contract/agent.ts';
-import { factsOf } from '../facts.ts';
-import { call, ofModule } from '../lib/api.ts';
-import { allServers, cell, names, server } from '../lib/live.ts';
+import { allServers, cell, names } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
-import { Drills } from '../parts/drills.tsx';
-import { Files } from '../parts/files.tsx';
 import { marked, upper } from '../parts/notice.tsx';
-import { Orders } from '../parts/order.tsx';
-import { Risks } from '../parts/risks.tsx';
-import { Running } from '../parts/running.tsx';
-import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
-import { Since, Time } from '../parts/time.tsx';
-import { meaning, protectionOf, readinessWords, verdictOf, verdictWords } from '../words.ts';
+import { Mark } from '../parts/state.tsx';
+import { toneOfModule } from '../tones.ts';
+import { protectionOf, verdictOf, verdictWords } from '../words.ts';
 
 const tabs: readonly (readonly [string, string])[] = [
   ['', 'State'],
@@ -49,19 +40,20 @@ export function ModulePage({
       </>
     );
   }
-  const { health, text } = verdictOf(name, servers);
+  const judged = verdictOf(name, servers);
+  const tone = toneOfModule(judged, servers);
   const verdict = protectionOf(name, servers)?.verdict;
   const { mode = '', float } = cell(name, having[0] ?? '').value ?? {};
   const kind = float ? 'floating address' : mode === 'light' ? 'watched' : mode;
   return (
     <>
-      <header class={`headline ${toneOfHealth(health)}`}>
-        <Mark tone={toneOfHealth(health)} />
+      <header class={`headline ${tone}`}>
+        <Mark tone={tone} />
         <div>
           <h1 tabIndex={-1}>{name}</h1>
           <p>
             {verdict !== undefined && <b>{verdictWords[verdict]}. </b>}
-            {marked(upper(text))} <span class="muted">{upper(kind)}</span>
+            {marked(upper(judged.text))} <span class="muted">{upper(kind)}</span>
           </p>
         </div>
       </header>
@@ -79,118 +71,7 @@ export function ModulePage({
             </a>
           ))}
       </nav>
-      {children ?? (
-        <>
-          <div class="sides">
-            {having.map((node) => (
-              <Side key={node} name={name} node={node} />
-            ))}
-          </div>
-          <Running module={name} />
-          <Risks name={name} />
-          <Drills name={name} />
-          <Files key={name} name={name} />
-        </>
-      )}
+      {children}
     </>
-  );
-}
-
-/** The module on one server. */
-function Side({ name, node }: { readonly name: string; readonly node: string }) {
-  const module = cell(name, node).value;
-  const state = server(node);
-  if (module === null || state === null) return null;
-  const { error, trueAtMs } = state;
-  const { readiness, sinceWallMs, why, maintenance } = module;
-  return (
-    <article
-      class={`side-card ${error === null ? toneOf(module) : 'silent'}`}
-      aria-label={`${name} on ${node}`}
-    >
-      <header>
-        <h2>
-          <a href={link('servers', node)}>{node}</a>
-        </h2>
-        {error !== null && (
-          <p class="silent-note">
-            {trueAtMs === null ? (
-              'Has not answered yet'
-            ) : (
-              <>
-                Silent; this is <Since from={trueAtMs} /> old
-              </>
-            )}
-          </p>
-        )}
-      </header>
-      <p class="state">
-        <Mark tone={error === null ? toneOf(module) : 'idle'} />
-        <b>{error === null ? module.state : `Last known: ${module.state}`}</b>
-        {error === null && <span>{readinessWords[readiness]}</span>}
-      </p>
-      {error === null && (
-        <p>
-          {meaning(module)} {/* Floating addresses move without a change of the state. */}
-          {sinceWallMs !== null && !(module.float && module.state === 'UP') && (
-            <span class="muted">
-              since <Time at={sinceWallMs} />
-            </span>
-          )}
-        </p>
-      )}
-      {error === null && maintenance !== null && (
-        <p class="muted">
-          In maintenance until <Time at={maintenance.untilWallMs} />: checks lead to no action.
-          {maintenance.reason !== '' && ` ${upper(maintenance.reason)}`}
-        </p>
-      )}
-      {error === null && why.length > 0 && (
-        <ul class="why" aria-label="Reasons">
-          {why.map((reason) => (
-            <li key={reason}>{marked(upper(reason))}</li>
-          ))}
-        </ul>
-      )}
-      {error === null && <Orders module={module} node={node} />}
-      {error === null && <Facts name={name} node={node} />}
-    </article>
-  );
-}
-
-const pollMs = 2000;
-
-/** Figures that change all the time, and therefore are not part of the overview. */
-function Facts({ name, node }: { readonly name: string; readonly node: string }) {
-  const [status, setStatus] = useState<ModuleStatus | null>(null);
-  useEffect(() => {
-    const stop = new AbortController();
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const read = async (): Promise<void> => {
-      if (!document.hidden) {
-        const path = ofModule(node, name);
-        const fresh = await call<ModuleStatus>(path, { signal: stop.signal }).catch(() => null);
-        // Old figures would look like the present ones.
-        if (!stop.signal.aborted) setStatus(fresh);
-      }
-      if (!stop.signal.aborted) timer = setTimeout(() => void read(), pollMs);
-    };
-    void read();
-    return () => {
-      stop.abort();
-      clearTimeout(timer);
-    };
-  }, [name, node]);
-  const facts = status === null ? [] : factsOf(status);
-  if (facts.length === 0) return null;
-  return (
-    <dl class="facts">
-      {facts.map(([label, value]) => (
-        <div key={label}>
-          <dt>{label}</dt>
-          <dd>{value}</dd>
-        </div>
-      ))}
-    </dl>
   );
 }

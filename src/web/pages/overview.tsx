@@ -1,8 +1,12 @@
 /** Every module on every server, with the answer to "is everything all right?" on top. */
 import type { ReadonlySignal } from '@preact/signals';
+import type { Usage } from '../../api/history-answers.ts';
+import type { AlertList as Delivery } from '../../contract/alert-delivery.ts';
 import type { ModuleSummary } from '../../contract/answers/overview.ts';
+import { usePolled } from '../lib/delivery.ts';
 import {
   allServers,
+  answering,
   cell,
   isSilent,
   moduleNames,
@@ -18,9 +22,12 @@ import { Evacuate } from '../parts/evacuate.tsx';
 import { marked } from '../parts/notice.tsx';
 import { ProtectionTable } from '../parts/protection-table.tsx';
 import { Running } from '../parts/running.tsx';
-import { Mark, toneOf, toneOfHealth } from '../parts/state.tsx';
+import { Mark } from '../parts/state.tsx';
 import { Since } from '../parts/time.tsx';
-import { headline, meaning, readinessWords } from '../words.ts';
+import { Untold } from '../parts/untold.tsx';
+import { loadOf, Space } from '../parts/usage.tsx';
+import { isFault, standingOf, toneOfServer, wholeOf } from '../tones.ts';
+import { headline, readinessWords, stateWord } from '../words.ts';
 
 /** With more servers, a cell shows less, so that a row still fits on a screen. */
 function densityOf(count: number): 'full' | 'short' | 'dots' {
@@ -35,6 +42,7 @@ export function Overview() {
       <Alerts />
       <Running />
       <Modules />
+      <Unheard />
       <ProtectionTable />
       <Servers />
     </>
@@ -43,10 +51,11 @@ export function Overview() {
 
 function Headline() {
   const servers = allServers();
-  const { health, title, more } = headline(moduleNames.value, servers);
+  const { more, ...verdict } = headline(moduleNames.value, servers);
+  const { tone, text: title } = wholeOf(verdict, servers);
   return (
-    <header class={`headline ${toneOfHealth(health)}`}>
-      <Mark tone={toneOfHealth(health)} />
+    <header class={`headline ${tone}`}>
+      <Mark tone={tone} />
       <div>
         <h1 tabIndex={-1}>{title}</h1>
         <ul>
@@ -59,6 +68,19 @@ function Headline() {
         </ul>
       </div>
     </header>
+  );
+}
+
+/** The overview is open all day, so it asks only a few servers for what the stream does not carry. */
+const polledMax = 12;
+
+function Unheard() {
+  const { answers } = usePolled<Delivery>('/alerts', 0, answering().slice(0, polledMax));
+  if (moduleNames.value.length === 0) return null;
+  return (
+    <Untold lists={answers}>
+      <a href={link('alerts')}>Set up alerts</a>
+    </Untold>
   );
 }
 
@@ -169,8 +191,9 @@ function Cell({
   readonly isFull: boolean;
 }) {
   const state = module.value;
-  if (state === null) {
-    const isUnknown = isSilent(node).value && server(node)?.summary === null;
+  const view = server(node);
+  if (state === null || view === null) {
+    const isUnknown = isSilent(node).value && view?.summary === null;
     return (
       <td class={isUnknown ? 'none old' : 'none'}>
         {isUnknown ? 'unknown' : <span aria-label="not installed">–</span>}
@@ -179,20 +202,17 @@ function Cell({
   }
   // What a silent server said last may be wrong by now, and must not look like its state.
   const isOld = isSilent(node).value;
-  const tone = isOld ? 'idle' : toneOf(state);
+  const { tone, text: shown } = isOld
+    ? ({ tone: 'idle', text: `Last known: ${state.state}` } as const)
+    : standingOf(state, view);
   const word = isOld ? 'unknown' : readinessWords[state.readiness];
-  const shown = isOld
-    ? `Last known: ${state.state}`
-    : state.maintenance === null
-      ? meaning(state)
-      : 'In maintenance';
   const text = `${name} on ${node}: ${isOld ? '' : `${state.state}, `}${word}. ${shown}`;
   return (
     <td title={isFull ? undefined : text} class={isOld ? 'old' : undefined}>
       <a href={link('modules', name)} tabIndex={-1} aria-label={isFull ? undefined : text}>
         <span class="where">{node}</span>
-        <Mark tone={tone} label={word} />
-        <span class="word">{isOld ? 'SILENT' : state.state}</span>
+        <Mark tone={tone} label={tone === 'warn' ? 'needs attention' : word} />
+        <span class="word">{isOld ? 'SILENT' : isFull ? stateWord(state) : state.state}</span>
         <span class="meaning">{shown}</span>
       </a>
     </td>
@@ -200,12 +220,14 @@ function Cell({
 }
 
 function Servers() {
+  const nodes = names.value.length > polledMax ? [] : answering();
+  const { answers } = usePolled<Usage>('/usage', 0, nodes);
   return (
     <section aria-labelledby="servers">
       <h2 id="servers">Servers</h2>
       <ul class="servers">
         {names.value.map((node) => (
-          <ServerCard key={node} node={node} />
+          <ServerCard key={node} node={node} usage={answers.get(node)} />
         ))}
       </ul>
     </section>
@@ -226,20 +248,22 @@ function networksOf({
   return [...lost].map(([name, nodes]) => ({ name, lost: nodes }));
 }
 
-function ServerCard({ node }: { readonly node: string }) {
+function ServerCard({ node, usage }: { readonly node: string; readonly usage: Usage | undefined }) {
   const state = server(node);
   if (state === null) return null;
   const { error, summary, trueAtMs } = state;
   const modules = summary?.modules ?? [];
-  const bad = modules.filter(
-    ({ state: now, readiness }) => readiness === 'NotReady' && now !== 'STOP',
-  ).length;
+  const bad = modules.filter((module) => isFault(standingOf(module, state).tone)).length;
+  const tone = toneOfServer(state);
+  const [fullest] = (usage?.disks ?? []).toSorted(
+    (a, b) => b.usedBytes * a.freeBytes - a.usedBytes * b.freeBytes,
+  );
   return (
     <li class={error === null ? '' : 'silent'}>
       <a href={link('servers', node)} data-row>
         <Mark
-          tone={error === null ? 'good' : 'bad'}
-          label={error === null ? 'answers' : 'silent'}
+          tone={tone}
+          label={error !== null ? 'silent' : isFault(tone) ? 'needs attention' : 'answers'}
         />
         <b>{node}</b>
       </a>
@@ -255,13 +279,23 @@ function ServerCard({ node }: { readonly node: string }) {
         ) : (
           <>
             {plural(modules.length, 'module')}
-            {bad > 0 && `, ${bad} not working`} ·{' '}
+            {bad > 0 && `, ${bad} in trouble`} ·{' '}
             {summary?.outdated === undefined
               ? `version ${summary?.version}`
               : `runs ${summary.outdated.runs}, installed ${summary.outdated.installed}`}
           </>
         )}
       </p>
+      {error === null && usage !== undefined && (
+        <div class="usage muted">
+          <p>{loadOf(usage)}</p>
+          {fullest && (
+            <p>
+              Fullest disk: {fullest.dir} <Space disk={fullest} />
+            </p>
+          )}
+        </div>
+      )}
       {error === null && (
         <p class="networks">
           {networksOf(state).map(({ name, lost }) => (

@@ -9,9 +9,10 @@ import { bytes } from '../lib/text.ts';
 import { AlertList, alertsOf } from '../parts/alerts.tsx';
 import { Evacuate } from '../parts/evacuate.tsx';
 import { ErrorNotice, Notice, RecordText } from '../parts/notice.tsx';
-import { Mark, toneOf } from '../parts/state.tsx';
+import { Mark } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
-import { meaning, readinessWords } from '../words.ts';
+import { standingOf, toneOfServer } from '../tones.ts';
+import { readinessWords, stateWord } from '../words.ts';
 import { Table } from '../parts/table.tsx';
 import '../styles/lists.css';
 
@@ -37,7 +38,7 @@ export function ServerPage({
   return (
     <>
       <header class="headline">
-        <Mark tone={error === null ? 'good' : 'bad'} />
+        <Mark tone={toneOfServer(state)} />
         <div>
           <h1 tabIndex={-1}>{node}</h1>
           <p class="muted">
@@ -80,7 +81,7 @@ export function ServerPage({
           {summary?.modules.map((module) => (
             <li key={module.name}>
               <Mark
-                tone={error === null ? toneOf(module) : 'idle'}
+                tone={error === null ? standingOf(module, state).tone : 'idle'}
                 label={error === null ? readinessWords[module.readiness] : 'unknown'}
               />
               <div class="grow">
@@ -88,10 +89,10 @@ export function ServerPage({
                   {module.name}
                 </a>
                 <p class="muted">
-                  {error === null ? meaning(module) : `Last known: ${module.state}`}
+                  {error === null ? standingOf(module, state).text : `Last known: ${module.state}`}
                 </p>
               </div>
-              {error === null && <b>{module.state}</b>}
+              {error === null && <b>{stateWord(module)}</b>}
             </li>
           ))}
         </ul>

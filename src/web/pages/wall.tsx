@@ -3,7 +3,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { allServers, moduleNames } from '../lib/live.ts';
 import { alertsOf } from '../parts/alerts.tsx';
 import { marked, upper } from '../parts/notice.tsx';
-import { Mark, toneOfHealth } from '../parts/state.tsx';
+import { Mark } from '../parts/state.tsx';
+import { toneOfModule, wholeOf } from '../tones.ts';
 import { headline, verdictOf } from '../words.ts';
 import '../styles/wall.css';
 
@@ -20,21 +21,22 @@ export function Wall() {
     };
   }, []);
   const servers = allServers();
-  const { health, title } = headline(moduleNames.value, servers);
+  const { tone, text: title } = wholeOf(headline(moduleNames.value, servers), servers);
   const alerts = alertsOf(servers);
   return (
     <div class="wall">
-      <header class={toneOfHealth(health)}>
-        <Mark tone={toneOfHealth(health)} />
+      <header class={tone}>
+        <Mark tone={tone} />
         <h1 tabIndex={-1}>{title}</h1>
         <time>{clock.format(now)}</time>
       </header>
       <ul>
         {moduleNames.value.map((name) => {
           const verdict = verdictOf(name, servers);
+          const own = toneOfModule(verdict, servers);
           return (
-            <li key={name} class={toneOfHealth(verdict.health)}>
-              <Mark tone={toneOfHealth(verdict.health)} label={verdict.health} />
+            <li key={name} class={own}>
+              <Mark tone={own} label={verdict.health} />
               <b>{name}</b>
               <p>{marked(upper(verdict.text))}</p>
             </li>

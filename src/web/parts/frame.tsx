@@ -6,6 +6,7 @@ import { allServers, answeredBy, moduleNames, names, silentSinceMs } from '../li
 import { listenToKeys, shortcuts } from '../lib/keys.ts';
 import { link, place } from '../lib/route.ts';
 import { logOut, may, session } from '../lib/session.ts';
+import { toneOfModule } from '../tones.ts';
 import { verdictOf } from '../words.ts';
 import { alertsOf } from './alerts.tsx';
 import { Dialog } from './dialog.tsx';
@@ -13,7 +14,7 @@ import { Menu } from './menu.tsx';
 import { Operations } from './operations.tsx';
 import { OtherServers } from './others.tsx';
 import { Search } from './search.tsx';
-import { Mark, toneOfHealth } from './state.tsx';
+import { Mark } from './state.tsx';
 import { Since } from './time.tsx';
 
 interface Entry {
@@ -40,16 +41,16 @@ function ModuleLinks() {
     <nav aria-label="Modules" class="modules">
       <h2>Modules</h2>
       {moduleNames.value.map((name) => {
-        const { health, text } = verdictOf(name, servers);
+        const verdict = verdictOf(name, servers);
         const isHere = place.value.parts[0] === 'modules' && place.value.parts[1] === name;
         return (
           <a
             key={name}
             href={link('modules', name)}
             aria-current={isHere ? 'page' : undefined}
-            title={`${name} ${text}`}
+            title={`${name} ${verdict.text}`}
           >
-            <Mark tone={toneOfHealth(health)} label={health} />
+            <Mark tone={toneOfModule(verdict, servers)} label={verdict.health} />
             <span class="name">{name}</span>
           </a>
         );
@@ -116,6 +117,9 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
         <NavLink label="Cluster" parts={['cluster']} />
         <NavLink label="Detection" parts={['detection']} />
         {may('admin') && <NavLink label="People" parts={['people']} />}
+        <a href="manual/" target="_blank" rel="noopener">
+          Manual
+        </a>
       </nav>
       <ModuleLinks />
     </>

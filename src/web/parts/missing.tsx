@@ -2,7 +2,7 @@
 import { Refusal, sentenceOf } from '../lib/api.ts';
 import { server } from '../lib/live.ts';
 import { list } from '../lib/text.ts';
-import { Notice, upper } from './notice.tsx';
+import { Notice, upper, Code } from './notice.tsx';
 import { Time } from './time.tsx';
 
 /** `what` is in the plural, such as "entries". */
@@ -50,7 +50,10 @@ export function Missing({
           <p key={node}>
             {what} of {node} are missing. {upper(sentenceOf(error))}
             {error instanceof Refusal && error.code !== '' && (
-              <span class="code"> {error.code}</span>
+              <>
+                {' '}
+                <Code code={error.code} />
+              </>
             )}
           </p>
         );

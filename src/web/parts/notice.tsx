@@ -41,14 +41,34 @@ export function RecordText({
     <>
       <p>{marked(upper(message))}</p>
       {hint === undefined || hint === '' ? null : <p class="muted">{marked(upper(hint))}</p>}
-      {code === undefined || code === '' ? null : <p class="code">{code}</p>}
+      {code === undefined || code === '' ? null : (
+        <p>
+          <Code code={code} />
+        </p>
+      )}
     </>
   );
 }
 
-/** Returns a text with what is between backquotes as code. */
+/** The code of an error or an alert, as a link to its entry in the manual. */
+export function Code({ code }: { readonly code: string }) {
+  const page = code.startsWith('HF-ALERT-') ? 'alerts' : 'errors';
+  const href = `manual/reference/${page}.html#${encodeURIComponent(code.toLowerCase())}`;
+  return (
+    <a class="code" href={href} target="_blank" rel="noopener">
+      {code}
+    </a>
+  );
+}
+
+const linked = (text: string): ComponentChildren =>
+  text
+    .split(/\b(HF-[A-Z]+-\d{3})\b/)
+    .map((part, at) => (at % 2 === 0 ? part : <Code key={at} code={part} />));
+
+/** Returns a text with what is between backquotes as code, and with links for the codes of errors. */
 export const marked = (text: string): ComponentChildren =>
-  text.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>));
+  text.split('`').map((part, at) => (at % 2 === 0 ? linked(part) : <code key={at}>{part}</code>));
 
 /**
  * Returns a message as a sentence. Messages of the registry begin in lower case, because commands

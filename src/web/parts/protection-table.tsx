@@ -1,37 +1,32 @@
 /** For each module: its verdict, where clients reach it, and the evidence that it would survive a failure. */
-import { useEffect, useState } from 'preact/hooks';
-import type { Takeover } from '../../api/history-answers.ts';
-import { call, ofModule } from '../lib/api.ts';
 import { allServers, moduleNames } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { duration, list, plural } from '../lib/text.ts';
+import { toneOfModule } from '../tones.ts';
 import {
   arbiterRisk,
   backupsOf,
   copiesOf,
   drillWords,
   protectionOf,
+  verdictOf,
   verdictWords,
 } from '../words.ts';
+import { useLastMove } from './last-move.tsx';
 import { Mark } from './state.tsx';
 import { Table } from './table.tsx';
 import { Time, useNow } from './time.tsx';
 import '../styles/lists.css';
 
-const tones = { protected: 'good', atRisk: 'warn', down: 'bad' } as const;
 const heads = [
   'Module',
   'Verdict',
   'Address',
   'Arbiter',
-  'Last takeover',
+  'Last move',
   'Last drill',
   'Latest backup',
 ];
-/** The journals are read only when the states have settled, so that this never competes with a takeover. */
-const settledMs = 1000;
-/** Any server of a farm knows of a lost one, so a few are enough. */
-const askedMax = 3;
 
 type Copies = ReturnType<typeof copiesOf>;
 
@@ -75,7 +70,7 @@ function Row({ name }: { readonly name: string }) {
           '–'
         ) : (
           <a href={link('modules', name)}>
-            <Mark tone={tones[protection.verdict]} />
+            <Mark tone={toneOfModule(verdictOf(name, servers), servers)} />
             {verdictWords[protection.verdict]}
           </a>
         )}
@@ -83,7 +78,7 @@ function Row({ name }: { readonly name: string }) {
       </td>
       <td>{addrs.length === 0 ? '–' : addrs.map((addr) => <div key={addr}>{addr}</div>)}</td>
       <Arbiter copies={copies} />
-      <LastTakeover name={name} copies={copies} />
+      <LastMove name={name} copies={copies} />
       <td>
         {drill === null ? '–' : <Time at={drill.beganWallMs} />}
         {drill !== null && (
@@ -149,38 +144,15 @@ function Arbiter({ copies }: { readonly copies: Copies }) {
   );
 }
 
-function LastTakeover({ name, copies }: { readonly name: string; readonly copies: Copies }) {
-  const [last, setLast] = useState<Takeover | null>(null);
-  const states = copies.map(({ node, state, readiness }) => node + state + readiness).join();
-  useEffect(() => {
-    const isMoving = copies.some(
-      ({ state, readiness }) => readiness === 'Transient' && state !== 'SECOND',
-    );
-    if (isMoving || copies[0]?.mode === 'light') return undefined;
-    const read = async (): Promise<void> => {
-      const asked = copies
-        .slice(0, askedMax)
-        .map(({ node }) => call<Takeover[]>(ofModule(node, name, '/takeovers')).catch(() => []));
-      const moves = (await Promise.all(asked)).flat().filter(({ kind }) => kind !== 'restart');
-      setLast((known) =>
-        moves.reduce((a, b) => (a !== null && a.endedWallMs >= b.endedWallMs ? a : b), known),
-      );
-    };
-    const timer = setTimeout(() => void read(), settledMs);
-    return () => clearTimeout(timer);
-  }, [name, states]);
-  if (last === null) return <td>–</td>;
-  const { kind, node, from, beganWallMs, endedWallMs, beganEarlier } = last;
+function LastMove({ name, copies }: { readonly name: string; readonly copies: Copies }) {
+  const move = useLastMove(name, copies);
+  if (!move) return <td>–</td>;
   return (
     <td>
       <a href={link('modules', name, 'timeline')}>
-        <Time at={endedWallMs} />
+        <Time at={move.wallMs} />
       </a>
-      <small>
-        {kind === 'failure' ? `Loss of ${from ?? 'a server'}` : `Planned move to ${node}`},{' '}
-        {beganEarlier && 'more than '}
-        {duration(endedWallMs - beganWallMs)}
-      </small>
+      <small>{move.short}</small>
     </td>
   );
 }

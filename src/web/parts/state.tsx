@@ -1,31 +1,7 @@
 /** A state as colour, shape and word, so that it can be told apart without seeing colours. */
 import type { ComponentChildren } from 'preact';
-import type { ModuleSummary } from '../../contract/answers/overview.ts';
-import type { Readiness } from '../../contract/agent.ts';
-import { gaveUp, type Health } from '../words.ts';
 
 export type Tone = 'good' | 'moving' | 'bad' | 'warn' | 'idle';
-
-const tones: Readonly<Record<Readiness, Tone>> = {
-  Ready: 'good',
-  Transient: 'moving',
-  NotReady: 'bad',
-};
-
-const healthTones: Readonly<Record<Health, Tone>> = {
-  good: 'good',
-  weak: 'warn',
-  moving: 'moving',
-  stopped: 'idle',
-  down: 'bad',
-};
-
-/** A module that somebody has stopped is not a failure. */
-export const toneOf = (module: ModuleSummary): Tone =>
-  module.state === 'STOP' && module.readiness === 'NotReady' && !gaveUp(module)
-    ? 'idle'
-    : tones[module.readiness];
-export const toneOfHealth = (health: Health): Tone => healthTones[health];
 
 /** The shapes differ in their outline: a disc, a ring that is half full, a square, a triangle. */
 const shapes: Readonly<Record<Tone, ComponentChildren>> = {

@@ -18,9 +18,9 @@ import { answeredBy, cell, names, server } from '../../lib/live.ts';
 import { post } from '../../lib/operations.ts';
 import { link } from '../../lib/route.ts';
 import { ErrorNotice, Notice, upper } from '../../parts/notice.tsx';
-import { Mark, toneOf } from '../../parts/state.tsx';
+import { Mark } from '../../parts/state.tsx';
 import { Untold } from '../../parts/untold.tsx';
-import { meaning } from '../../words.ts';
+import { meaning, stateOf } from '../../words.ts';
 import { Clients } from './clients.tsx';
 
 interface Side {
@@ -146,7 +146,7 @@ function Progress({ node, module, isAsked }: Side & { readonly isAsked: boolean 
   const isIdle = (state === 'STOP' || (state === 'WAIT' && isAsked)) && readiness !== 'Transient';
   return (
     <li>
-      <Mark tone={isIdle ? 'idle' : toneOf(module)} />
+      <Mark tone={isIdle ? 'idle' : stateOf(module)[0]} />
       <div>
         <b>{node}</b> {meaning(module)}
         {!isIdle && why.map((reason) => <p key={reason}>{upper(reason)}</p>)}
