@@ -71,10 +71,10 @@ function mirrorFacts({ pair, replica }: ModuleStatus): readonly Fact[] {
     if (vip !== null)
       facts.push(['Virtual IP', `${list(vip.addrs)}${vip.open ? ', answers here' : ''}`]);
     facts.push(['Other server', `${peer.node}: ${reach[peer.reach]}`]);
-    facts.push([
-      'Arbiter',
-      `${arbiter.text}${arbiter.state === 'ok' ? ': answers' : arbiter.why === '' ? '' : `: ${arbiter.why}`}`,
-    ]);
+    const said = arbiter.state === 'ok' ? 'answers' : arbiter.why;
+    // Some reasons begin with the name of the arbiter.
+    const parts = said.startsWith(arbiter.text) ? [said] : [arbiter.text, said];
+    facts.push(['Arbiter', parts.filter((part) => part !== '').join(': ')]);
   }
   if (replica !== null) {
     const { volumes = [] } = replica;

@@ -125,8 +125,10 @@ interface At {
 const doNot = ({ length }: readonly string[]): string => (length === 1 ? 'does not' : 'do not');
 
 /** Returns whether a module is in a state that answers clients. They may still be unable to reach it. */
-export const claimsToServe = ({ state, readiness }: ModuleSummary): boolean =>
-  ['UP', 'PRIM', 'ALONE'].includes(state) && readiness === 'Ready';
+export const claimsToServe = ({ state, readiness, farm, float }: ModuleSummary): boolean =>
+  ['UP', 'PRIM', 'ALONE'].includes(state) &&
+  readiness === 'Ready' &&
+  (float !== undefined || farm?.serving !== false);
 
 /** Returns the name of the state. A bare UP would read like good news on a server that is not ready. */
 export const stateWord = ({ state, readiness }: ModuleSummary): string =>

@@ -43,7 +43,8 @@ export function ModuleState({ parts: [, name = ''] }: { readonly parts: readonly
 function LastMove({ name }: { readonly name: string }) {
   const copies = copiesOf(name, allServers());
   const move = useLastMove(name, copies);
-  if (copies[0]?.mode === 'light') return null;
+  // A farm shifts its clients all the time, and only the loss of a server is recorded.
+  if (!move && !copies.some(({ mode, float }) => mode === 'mirror' || float)) return null;
   return (
     <p class="last-move">
       <b>Last move: </b>
@@ -94,17 +95,14 @@ function Side({ name, node }: { readonly name: string; readonly node: string }) 
         <Mark tone={error === null ? tone : 'idle'} />
         <b>{error === null ? module.state : `Last known: ${module.state}`}</b>
         {error === null && readiness !== 'Ready' && <span>{readinessWords[readiness]}</span>}
+        {/* Floating addresses move without a change of the state. */}
+        {error === null && sinceWallMs !== null && !(module.float && module.state === 'UP') && (
+          <small class="muted">
+            since <Time at={sinceWallMs} />
+          </small>
+        )}
       </p>
-      {error === null && (
-        <p>
-          {text} {/* Floating addresses move without a change of the state. */}
-          {sinceWallMs !== null && !(module.float && module.state === 'UP') && (
-            <span class="muted">
-              since <Time at={sinceWallMs} />
-            </span>
-          )}
-        </p>
-      )}
+      {error === null && <p>{text}</p>}
       {error === null && maintenance !== null && (
         <p class="muted">
           In maintenance until <Time at={maintenance.untilWallMs} />: checks lead to no action.
@@ -128,7 +126,7 @@ const pollMs = 2000;
 
 /** Figures that change all the time, and therefore are not part of the overview. */
 function Facts({ name, node }: { readonly name: string; readonly node: string }) {
-  const [status, setStatus] = useState<ModuleStatus | null>(null);
+  const [status, setStatus] = useState<ModuleStatus | null | undefined>(undefined);
   useEffect(() => {
     const stop = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -148,7 +146,8 @@ function Facts({ name, node }: { readonly name: string; readonly node: string })
     };
   }, [name, node]);
   const usage = usePolled<Usage>('/usage', 0, [node]).answers.get(node);
-  if (status === null) return null;
+  if (status === undefined) return null;
+  if (status === null) return <p class="muted">{node} does not give the details at present.</p>;
   const own = usage?.disks.filter(({ module }) => module === name) ?? [];
   const disks = own.length > 0 ? own : (usage?.disks.filter(({ module }) => module === null) ?? []);
   return (

@@ -52,8 +52,7 @@ export function RecordText({
 
 /** The code of an error or an alert, as a link to its entry in the manual. */
 export function Code({ code }: { readonly code: string }) {
-  const page = code.startsWith('HF-ALERT-') ? 'alerts' : 'errors';
-  const href = `manual/reference/${page}.html#${encodeURIComponent(code.toLowerCase())}`;
+  const href = `manual/reference/errors.html#${encodeURIComponent(code.toLowerCase())}`;
   return (
     <a class="code" href={href} target="_blank" rel="noopener">
       {code}

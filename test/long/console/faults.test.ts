@@ -7,26 +7,17 @@ import { after, afterEach, before, describe, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import type { Invitation } from '../../../src/contract/answers/users.ts';
 import { setMacros } from '../../../src/lab/cluster.ts';
-import type { Host } from '../../../src/lab/host.ts';
 import { toolPath } from '../../../src/lab/tool.ts';
 import { assertLooksWell } from '../../support/console/looks.ts';
 import { accept, Visitor } from '../../support/console/visitor.ts';
 import { dir, Pair } from '../../support/lab/pair-support.ts';
+import { mountDisk } from '../../support/lab/rows/disks.ts';
 import { onAll, skip } from '../../support/lab/support.ts';
 
 /** The farm starts its application through this link, so that a test can take it away from one server. */
 const farmTool = '/run/farm-tool';
 const monitor =
   '<check><tcp ident="app" when="prim"><to addr="127.0.0.1" port="1080"/></tcp></check>';
-
-/** The disks differ in size, so that a page that showed one for both servers would be noticed. */
-async function mountDisk(_pair: Pair, host: Host): Promise<void> {
-  const image = `/srv/${host.name}.img`;
-  const size = host.name === 's1' ? '400m' : '200m';
-  const make = `truncate -s ${size} ${image}; mkfs.ext4 -q -m 0 ${image}`;
-  const mount = `mount -o loop ${image} /run/disk; mkdir /run/disk/data; mount --bind /run/disk/data ${dir}`;
-  await host.exec(['sh', '-ec', `mkdir -p /run/disk ${dir}; ${make}; ${mount}`]);
-}
 
 describe('the console during faults', { skip, timeout: 900_000 }, () => {
   let pair: Pair;
@@ -57,7 +48,8 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     await assertLooksWell(page, `${name}-overview`);
     await go(`modules/${module}`);
     await card(`${module} on s2`).getByText('Load').waitFor();
-    await page.locator('.last-move').filter({ hasNotText: '…' }).waitFor();
+    if (name !== 'server') await card(`${module} on s1`).getByText('Load').waitFor();
+    await page.locator('.last-move', { hasText: '…' }).waitFor({ state: 'detached' });
     assert.equal(await page.locator('.headline > .mark.good').count(), 0);
     await assertLooksWell(page, `${name}-${module}`);
   }
@@ -65,7 +57,8 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
   before(async () => {
     pair = await Pair.up({
       lans: 2,
-      mount: mountDisk,
+      // The disks differ in size, so that a page that showed one for both servers would be noticed.
+      mount: (own, host) => mountDisk(own, host, host.name === 's1' ? '400M' : '200M'),
       edit: (xml) =>
         setMacros(xml, { TIMING: 'vm' })
           .replace('net1', 'net2')
