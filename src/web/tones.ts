@@ -36,7 +36,11 @@ export function standingOf(module: ModuleSummary, { node, summary }: ServerView)
     ({ id }) => id.startsWith(prefix) && id !== `${prefix}risk`,
   );
   const [count, what] = open.length > 0 ? [open.length, 'risk'] : [alerts.length, 'alert'];
-  return count === 0 ? { tone, text } : { tone: 'warn', text: `${text} (${plural(count, what)})` };
+  if (count === 0) return { tone, text };
+  // A standby with a fault must not promise a takeover.
+  const isStandby = module.state === 'SECOND' || module.float?.role === 'standby';
+  const faults = plural(count, what);
+  return { tone: 'warn', text: isStandby ? `Standby, but with ${faults}` : `${text} (${faults})` };
 }
 
 /** What somebody has stopped is no fault, so `idle` does not count. */

@@ -2,14 +2,15 @@
 import type { Usage } from '../../api/history-answers.ts';
 import { bytes } from '../lib/text.ts';
 
-/** A disk is shown as a warning from this part on. */
-const nearlyFull = 0.9;
+/** The limit of the inspections, so that the colour of a disk agrees with the risk HF-RISK-051. */
+const isShort = (freeBytes: number, size: number): boolean =>
+  freeBytes < Math.min(size / 20, 5 * 2 ** 30);
 
 export function Space({ disk: { usedBytes, freeBytes } }: { readonly disk: Usage['disks'][0] }) {
   const size = usedBytes + freeBytes;
   const part = usedBytes / size;
   return (
-    <span class={part < nearlyFull ? 'space' : 'space short'}>
+    <span class={isShort(freeBytes, size) ? 'space short' : 'space'}>
       <i aria-hidden="true">
         <i style={{ width: `${100 * part}%` }} />
       </i>
