@@ -14,8 +14,8 @@ const changes = [
   },
   {
     name: 'a backup that runs, and logs and temporary files that the application writes',
-    primary: `install -d -o postgres /srv/out
-      ${psql} "COPY (SELECT) TO PROGRAM 'cat; exec 8>/tmp/sort 9>/srv/out/audit.log; echo >&8; echo >&9; sleep 600 &'"
+    primary: `install -d -o postgres /srv/out/logs
+      ${psql} "COPY (SELECT) TO PROGRAM 'cat; exec 8>/tmp/sort 9>/srv/out/logs/audit.log; echo >&8; echo >&9; sleep 600 &'"
       systemd-run sh -c 'cd ${dir}; exec 8<data/PG_VERSION 9>/srv/out/backup.tar; echo >&9; sleep 600'`,
     standby: ':',
   },
