@@ -5,6 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { EventRecord } from '../contract/agent.ts';
+import { newsMs } from '../core/mirror/claim.ts';
+import { mirrorProfiles, mirrorTiming } from '../core/mirror/timing.ts';
 import type { LoadGenerator } from '../lab/clients.ts';
 import { LabCluster } from '../lab/cluster.ts';
 import { postgresBin } from '../lab/databases.ts';
@@ -19,8 +21,8 @@ export const mirrorHosts = ['s1', 's2', 'w1'] as const;
 const module = 'db';
 const dir = '/run/db';
 /**
- * How long the virtual IP may be silent: the aim of the default profile, and a limit that even a
- * busy machine does not excuse.
+ * The aim of the default profile for Holdfast's part of a takeover, and a limit for the whole
+ * silence of the virtual IP that even a busy machine does not excuse.
  */
 const gapAimMs = 1000;
 const gapLimitMs = 10_000;
@@ -145,7 +147,7 @@ class MirrorDemo {
     const late = await this.#lost();
     const seen = await sniffer.stop();
     return [
-      gapVerdict(gapMs),
+      gapVerdict(gapMs, applicationPart(events, atUs / 1000)),
       verdict(
         `acknowledged rows of ${late.rows} that were lost (${late.open} in doubt, ${late.strange} that nobody sent)`,
         early.lost + late.lost + late.strange,
@@ -319,13 +321,33 @@ class Watch {
  */
 export function takeoverText(events: readonly EventRecord[], fromMs: number): string {
   const after = (phase: string): string => {
-    const step = events.find(({ bootMs, data }) => bootMs >= fromMs && data['to'] === phase);
-    return step === undefined ? 'never' : `${Math.round(step.bootMs - fromMs)} ms`;
+    const ms = msUntil(phase, events, fromMs);
+    return ms === null ? 'never' : `${ms} ms`;
   };
   return (
     `after the pull: s2 primary by the witness's word ${after('secondStopping')}, PostgreSQL started ` +
     `${after('primGate')}, s1's lease surely over and PostgreSQL open to clients ${after('prim')}`
   );
+}
+
+/** Returns how long after `fromMs` the server entered a phase, or null if it did not. */
+function msUntil(phase: string, events: readonly EventRecord[], fromMs: number): number | null {
+  const step = events.find(({ bootMs, data }) => bootMs >= fromMs && data['to'] === phase);
+  return step === undefined ? null : Math.round(step.bootMs - fromMs);
+}
+
+/**
+ * Returns how long clients waited for nothing but the application: from its start until it answered. While the lease
+ * of the former primary may still last, they would have waited anyway, so that time counts against Holdfast. So does
+ * everything if the journal lacks a step.
+ */
+export function applicationPart(events: readonly EventRecord[], fromMs: number): number {
+  const granted = msUntil('secondStopping', events, fromMs);
+  const started = msUntil('primStarting', events, fromMs);
+  const answered = msUntil('prim', events, fromMs);
+  if (granted === null || started === null || answered === null) return 0;
+  const leaseOver = Math.max(mirrorTiming(mirrorProfiles.default).graceMs, granted + newsMs);
+  return Math.max(0, answered - Math.max(started, leaseOver));
 }
 
 /** The result must be exactly 1: 0 would mean that the check never saw a primary. */
@@ -334,16 +356,18 @@ function oneVerdict(most: number): Verdict {
 }
 
 /**
- * Fails only if the promise was missed by far, because the machine that runs the demo may be busy.
+ * Compares Holdfast's part of the silence with the aim. It fails only if the whole silence was far too long, because
+ * the machine that runs the demo may be busy.
  */
-export function gapVerdict(gapMs: number): Verdict {
+export function gapVerdict(gapMs: number, applicationMs = 0): Verdict {
+  const ownMs = gapMs - applicationMs;
   const isGood = gapMs <= gapLimitMs;
-  const isMet = gapMs < gapAimMs;
+  const isMet = ownMs < gapAimMs;
   return {
     isGood,
     text:
-      `${isMet ? 'ok  ' : isGood ? 'late' : 'FAIL'} virtual IP answered by s2, after s1 lost its power: ${gapMs} ms ` +
-      `(aim of the default profile: ${gapAimMs} ms, ${isMet ? 'met' : 'missed'})`,
+      `${isGood ? (isMet ? 'ok  ' : 'late') : 'FAIL'} takeover by s2: Holdfast ${ownMs} ms + PostgreSQL's start ${applicationMs} ms = ${gapMs} ms ` +
+      `(aim for Holdfast's part: ${gapAimMs} ms, ${isMet ? 'met' : 'missed'})`,
   };
 }
 

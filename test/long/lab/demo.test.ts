@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { latenessText, lossVerdict } from '../../../src/demo/farm.ts';
 import {
   account,
+  applicationPart,
   gapVerdict,
   mirrorHosts,
   mirrorLines,
@@ -75,12 +76,34 @@ describe('the demo of a mirror', { timeout: 400_000 }, () => {
     assert.equal(told(10_001), 'false FAIL missed');
   });
 
+  test("only Holdfast's part is compared with the aim, but the limit is for the whole", () => {
+    const { text } = gapVerdict(1400, 550);
+    assert.match(text, /^ok .* Holdfast 850 ms \+ PostgreSQL's start 550 ms = 1400 ms .* met\)$/);
+    assert.match(gapVerdict(1400, 400).text, /^late .* missed\)$/);
+    assert.match(gapVerdict(10_001, 9200).text, /^FAIL /);
+    assert.equal(gapVerdict(10_001, 9200).isGood, false);
+  });
+
+  const step = (bootMs: number, to: string): EventRecord => ({
+    ...{ seq: 1, wallMs: 0, node: 's2', module: 'db', kind: 'transition', text: '' },
+    bootMs,
+    data: { to },
+  });
+
+  test('the application is not charged for time that the lease would have taken anyway', () => {
+    const part = (granted: number, started: number, answered: number): number =>
+      applicationPart(
+        [step(granted, 'secondStopping'), step(started, 'primStarting'), step(answered, 'prim')],
+        0,
+      );
+    assert.equal(part(750, 900, 1400), 500);
+    assert.equal(part(750, 760, 1400), 600);
+    assert.equal(part(650, 660, 1400), 643);
+    assert.equal(part(650, 660, 750), 0);
+    assert.equal(applicationPart([step(750, 'secondStopping'), step(1400, 'prim')], 0), 0);
+  });
+
   test('the steps of a takeover count from the pull on', () => {
-    const step = (bootMs: number, to: string): EventRecord => ({
-      ...{ seq: 1, wallMs: 0, node: 's2', module: 'db', kind: 'transition', text: '' },
-      bootMs,
-      data: { to },
-    });
     const events = [step(90, 'prim'), step(1300, 'secondStopping'), step(1765, 'primGate')];
     const text = takeoverText([...events, step(2100.4, 'prim')], 100);
     assert.match(text, /word 1200 ms, .* started 1665 ms, .* clients 2000 ms$/);
