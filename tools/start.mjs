@@ -1,5 +1,5 @@
-/** `npm start [-- arguments]`: builds what is missing and runs the demo. */
-import { build } from './lib/build.mjs';
+/** `npm start [-- arguments]`: builds what the demo needs, and runs it. */
+import { buildDemo } from './lib/build.mjs';
 import { needPackages } from './lib/machine.mjs';
 import { missingPrivileges } from './lib/privileges.mjs';
 import { inForeground, runMain, say } from './lib/step.mjs';
@@ -11,7 +11,7 @@ await runMain(async () => {
   const others = process.argv.slice(2).filter((word) => word !== '--once');
   if (others.includes('--help') || others.includes('-h')) return say(usage);
   if (others.length > 0) say(`warning: ${others.join(' ')} has no effect. ${usage}`);
-  await build(['build']);
+  await buildDemo();
   // Without privileges, the demo is a simulation, which needs no further packages.
   if ((await missingPrivileges()).length === 0) needPackages(['lab', 'demo']);
   return inForeground(process.execPath, ['dist/src/demo/main.js', ...process.argv.slice(2)]);

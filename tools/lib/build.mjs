@@ -2,7 +2,7 @@
  * Builds dist/ and build/Release/ from a fresh checkout. Each step is skipped if nothing has
  * changed.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import {
@@ -22,6 +22,7 @@ import { formerFolders, forwarders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildManual, manualSources } from './manual.mjs';
 import { buildPage, pageSources } from './page.mjs';
+import { makeWithProgress } from './progress.mjs';
 import { sbomName, sbomOfArchive } from './sbom.mjs';
 import { writeModuleScripts } from './shell.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
@@ -151,35 +152,48 @@ function headerArgs() {
   return version === process.versions.node ? [`--nodedir=${prefix}`] : [];
 }
 
-function buildNative() {
+/** Builds these targets of binding.gyp, or all of them. */
+async function buildNative(targets = []) {
   const sources = [...filesBelow(join(root, 'native')), join(root, 'binding.gyp')];
   const wrapper = join(root, 'node_modules/node-addon-api/package.json');
   // The witness contains the version.
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const hash = hashOf([...sources, wrapper], `${process.version} ${version}`);
   const stamp = join(root, 'build/.holdfast-sources');
-  if (stampIs(stamp, hash)) return;
+  // After a partial build, the stamp also names its targets.
+  const [from, ...built] = existsSync(stamp) ? readFileSync(stamp, 'utf8').split(' ') : [];
+  const hasTargets = targets.length > 0 && targets.every((target) => built.includes(target));
+  if (from === hash && (built.length === 0 || hasTargets)) return;
   // Without the stamp, an interrupted or failed build cannot pass for an up-to-date one.
   rmSync(stamp, { force: true });
-  say('native build: the engines, a minute or two the first time');
-  compileNative('native build', root, []);
-  writeFileSync(stamp, hash);
+  configureNative([]);
+  await makeWithProgress('native build', [...prepareMake([]), ...targets]);
+  writeFileSync(stamp, [hash, ...targets].join(' '));
+}
+
+function configureNative(environment) {
+  quietly('native configure', 'env', [...environment, ...gyp, 'configure', ...headerArgs()]);
 }
 
 /** Compiles the engines whose sources are in a folder, with further environment variables. */
 export function compileNative(what, folder, variables) {
   const environment = [`--chdir=${folder}`, ...variables];
-  quietly('native configure', 'env', [...environment, ...gyp, 'configure', ...headerArgs()]);
+  configureNative(environment);
   makeNative(what, environment);
 }
 
+/** Brings build/Release/ up to date. */
+export function makeNative(what, environment = []) {
+  quietly(what, 'env', prepareMake(environment));
+}
+
 /**
- * Brings build/Release/ up to date. First, it precompiles the header that
- * most sources include. The flags must be the same as theirs, except for the macro with the name of
+ * Precompiles the header that most sources include, and returns the arguments of `env` that build
+ * with it. The flags must be the same as theirs, except for the macro with the name of
  * the target. The compiler looks for the `.gch` file in build/, and uses the header in native/ if
  * the file does not fit.
  */
-export function makeNative(what, environment = []) {
+function prepareMake(environment) {
   const header = 'common/precompiled.h';
   const flags = "$(filter-out '-DNODE_GYP%,$(DEFS_Release)) $(CFLAGS_Release) $(CFLAGS_CC_Release)";
   const rule =
@@ -188,8 +202,10 @@ export function makeNative(what, environment = []) {
   const jobs = `-j${os.availableParallelism()}`;
   const make = [...environment, 'make', '-s', '-C', 'build', 'BUILDTYPE=Release', jobs];
   quietly('native headers', 'env', [...make, `--eval=${rule}`, `${header}.gch`]);
-  quietly(what, 'env', [...make, `CXXFLAGS.target=-include ${header}`]);
+  return [...make, `CXXFLAGS.target=-include ${header}`];
 }
+
+const sourceFolders = ['src', 'examples', 'test', 'bench'];
 
 /** Returns the TypeScript source from which a file of dist/ was compiled. */
 function sourceOf(output) {
@@ -202,11 +218,10 @@ function sourceOf(output) {
  * is missing, it makes the compiler start from scratch, because its incremental mode would not
  * notice.
  */
-function tidyDist() {
+function tidyDist(compiled) {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const folders = ['src', 'examples', 'test', 'bench'];
-  const outputs = [...folders, ...formerFolders].flatMap((folder) =>
+  const outputs = [...sourceFolders, ...formerFolders].flatMap((folder) =>
     filesBelow(join(dist, folder)),
   );
   const former = forwarders();
@@ -214,7 +229,7 @@ function tidyDist() {
     if (!existsSync(sourceOf(output)) && !former.has(output)) rmSync(output);
   }
   removeEmptyFolders(dist);
-  const complete = folders
+  const complete = compiled
     .flatMap((folder) => filesBelow(join(root, folder)))
     .filter((file) => file.endsWith('.ts') && !file.endsWith('.d.ts'))
     .filter((file) => !file.startsWith(`${pageSources}/`))
@@ -230,13 +245,15 @@ function removeEmptyFolders(folder) {
   if (readdirSync(folder).length === 0) rmdirSync(folder);
 }
 
-function buildTypeScript() {
+/** For the demo, it compiles only src/, and checks no types. */
+function buildTypeScript(isForDemo = false) {
   mkdirSync(join(root, 'dist'), { recursive: true });
-  tidyDist();
+  tidyDist(isForDemo ? ['src'] : sourceFolders);
   // Checkers repeat much of each other's work, so the default of four only pays with that many processors.
   const checkers = String(Math.min(4, os.availableParallelism()));
-  const tsc = ['node_modules/typescript/bin/tsc', '-p', '.', '--checkers', checkers];
-  quietly('types and compile', process.execPath, tsc);
+  const project = isForDemo ? 'tools/tsconfig.demo.json' : '.';
+  const tsc = ['node_modules/typescript/bin/tsc', '-p', project, '--checkers', checkers];
+  quietly(isForDemo ? 'compile' : 'types and compile', process.execPath, tsc);
   writeForwarders();
 }
 
@@ -296,7 +313,7 @@ function buildPrograms() {
 }
 
 /** Builds dist/page/ if its sources have changed, or the types of answers that they share. */
-function buildConsolePage() {
+function buildConsolePage(checksTypes = true) {
   const shared = [
     'src/api',
     'src/contract',
@@ -307,11 +324,12 @@ function buildConsolePage() {
   const sources = [pageSources, ...shared.map((path) => join(root, path))];
   const hash = hashOf(
     sources.flatMap((path) => (statSync(path).isFile() ? path : filesBelow(path))),
+    checksTypes ? '' : 'unchecked',
   );
   const stamp = join(root, 'dist/.page-sources');
   if (stampIs(stamp, hash)) return;
   rmSync(stamp, { force: true });
-  buildPage();
+  buildPage(checksTypes);
   writeFileSync(stamp, hash);
 }
 
@@ -354,9 +372,49 @@ export async function build(groups) {
   copyAddons();
   buildConsolePage();
   buildManualSite();
-  buildNative();
+  await buildNative();
   writeSbom();
   await others;
+}
+
+/** The targets of binding.gyp that neither the demo nor the tutorial runs. */
+const notForDemo = [
+  'capture',
+  'holdfast-mosquitto',
+  'holdfast-replica-faulty',
+  'replica_marked',
+  'replica_tool',
+];
+
+/** Returns all other targets, so that a new engine cannot be forgotten. */
+function demoTargets() {
+  return filesBelow(join(root, 'native'))
+    .filter((file) => file.endsWith('.gypi'))
+    .flatMap((file) => readFileSync(file, 'utf8').match(/(?<='target_name': ')[^']+/g) ?? [])
+    .filter((target) => !notForDemo.includes(target));
+}
+
+/**
+ * Builds what the demo needs: no tests, benchmarks or manual. A later `build` reuses the compiled
+ * engines and adds the rest. A checkout that has been built completely is kept complete.
+ */
+export async function buildDemo() {
+  if (existsSync(join(root, 'dist', sbomName))) return build(['build']);
+  needNode();
+  // Without namespaces, the demo is a simulation, and needs the filter only to find out whether BPF is allowed.
+  const hasLab = spawnSync('unshare', ['--net', 'true']).status === 0;
+  if (!existsSync(join(root, 'build'))) {
+    const time = hasLab ? '2 to 4 minutes' : 'about a minute';
+    say(`the first build takes ${time} on two processors, and later ones take seconds`);
+  }
+  needPackages(['build']);
+  writeModuleScripts();
+  installModules();
+  buildTypeScript(true);
+  buildPrograms();
+  copyAddons();
+  buildConsolePage(false);
+  await buildNative(hasLab ? demoTargets() : ['filter']);
 }
 
 function installBeside(groups) {

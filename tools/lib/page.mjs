@@ -19,12 +19,9 @@ function compress(name, content) {
   writeFileSync(join(folder, `${name}.gz`), gzipSync(content, { level: 9 }));
 }
 
-export function buildPage() {
-  quietly('types of the page', process.execPath, [
-    'node_modules/typescript/bin/tsc',
-    '-p',
-    'src/web',
-  ]);
+export function buildPage(checksTypes) {
+  const tsc = ['node_modules/typescript/bin/tsc', '-p', 'src/web'];
+  if (checksTypes) quietly('types of the page', process.execPath, tsc);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const record = join(root, 'dist/.page.json');
