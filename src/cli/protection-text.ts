@@ -36,6 +36,22 @@ export function verdictText(
   return headline(module, protection, color) + (lines.join('') || coverageLine(protection));
 }
 
+function riskAndRemedy(risk: Risk): string {
+  const swap = risk.blocksSwap ? ' Until then, a swap needs --force.' : '';
+  return `${riskLine(risk)}    ${risk.id}: ${risk.remedy}${swap}\n`;
+}
+
+/** Returns the verdict with all risks, their ids and their remedies, or else with what it covers. */
+export function remediesText(
+  module: string,
+  protection: Protection | undefined,
+  color: boolean,
+): string {
+  if (protection === undefined) return '';
+  const lines = protection.risks.map(riskAndRemedy);
+  return headline(module, protection, color) + (lines.join('') || coverageLine(protection));
+}
+
 /** Returns the verdict with all risks, their ids and their remedies, and the evidence. */
 export function risksText(
   module: string,
@@ -44,10 +60,7 @@ export function risksText(
   nowMs = Date.now(),
 ): string {
   if (protection === undefined) return '';
-  const lines = protection.risks.map((risk) => {
-    const swap = risk.blocksSwap ? ' Until then, a swap needs --force.' : '';
-    return `${riskLine(risk)}    ${risk.id}: ${risk.remedy}${swap}\n`;
-  });
+  const lines = protection.risks.map(riskAndRemedy);
   const probes = (protection.probes ?? [])
     .filter(({ text }) => protection.risks.every((risk) => !risk.text.endsWith(text)))
     .map(({ text }) => `  path probe: ${text}\n`);

@@ -12,6 +12,18 @@ export interface ServerReport extends Restart {
   outcome: 'upToDate' | 'planned' | 'unfinished' | 'upgraded';
 }
 
+/** Returns the lines with which a plan begins if it moves mirrors or drains farms. */
+export function interruptionText(moved: readonly string[], drained: readonly string[]): string {
+  const line = (modules: readonly string[], effect: string): string =>
+    modules.length === 0
+      ? ''
+      : `interruption: clients of ${[...new Set(modules)].join(', ')} ${effect}\n`;
+  return (
+    line(moved, 'wait during each move to another server') +
+    line(drained, 'lose the connections that outlast drain_timeout (5 minutes by default)')
+  );
+}
+
 export function planText(server: ServerReport): string {
   const { node, runs, installed, drains, swaps, risks, outcome } = server;
   if (outcome === 'upToDate') return `${node} runs ${installed}, which is installed\n`;

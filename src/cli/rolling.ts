@@ -12,7 +12,13 @@ import { noteFile, takeLead } from '../agent/upgrade/lock.ts';
 import { planRestarts, restartOf } from '../agent/upgrade/restart-plan.ts';
 import { duration } from './format.ts';
 import type { Io } from './io.ts';
-import { clusterStateText, phaseTexts, planText, type ServerReport } from './rolling-text.ts';
+import {
+  clusterStateText,
+  interruptionText,
+  phaseTexts,
+  planText,
+  type ServerReport,
+} from './rolling-text.ts';
 
 export interface RollOptions {
   /** The value of `-H`. */
@@ -61,7 +67,10 @@ export class Roll {
     const release = this.#options.isDryRun ? null : await this.#lead();
     try {
       this.#plan(nodes, await this.#finishFormer(nodes));
-      for (const server of this.servers) this.#options.say(planText(server));
+      const planned = this.servers.filter(({ outcome }) => outcome === 'planned');
+      const moved = planned.flatMap(({ swaps }) => swaps.map(({ module }) => module));
+      const drained = planned.flatMap(({ drains }) => drains);
+      this.#options.say(interruptionText(moved, drained) + this.servers.map(planText).join(''));
       if (this.#options.isDryRun) return;
       const risks = this.servers.flatMap((server) => server.risks);
       if (risks.length > 0 && !this.#options.force) {

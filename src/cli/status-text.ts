@@ -2,6 +2,7 @@
 import { type EngineStatus, engineStatus } from '../native/engine-status.ts';
 import type {
   Alert,
+  AutomaticStatus,
   BehindStatus,
   CardsStatus,
   DistantStatus,
@@ -15,6 +16,7 @@ import type {
 } from '../contract/agent.ts';
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
+import type { RoleChange } from '../core/history/role-change.ts';
 import { bytesText } from '../config/values.ts';
 import { backupFacts, backupWorkText } from '../contract/backup-facts.ts';
 import {
@@ -23,9 +25,11 @@ import {
   type RunningOperation,
 } from '../contract/running-operations.ts';
 import { pairRows } from './pair-text.ts';
-import { risksText, verdictText } from './protection-text.ts';
+import { remediesText, risksText, verdictText } from './protection-text.ts';
 import { releaseText } from './release-text.ts';
 import { type Cell, duration, microseconds, plural, stateCell, table } from './format.ts';
+
+type Row = readonly [string, string];
 
 /**
  * Formats the share of one group: `33 %`, plus the number of buckets held only for old connections.
@@ -107,14 +111,12 @@ function lagText(bytes: number, ms: number, isKnown: boolean): string {
   return `lacks ${size}, changes of the last ${duration(ms)}`;
 }
 
-function distantRows(copy: DistantStatus): readonly (readonly [string, string])[] {
+function distantRows(copy: DistantStatus): readonly Row[] {
   const { node, state, reason, resync, lagBytes, lagMs, diverted } = copy;
   const why = reason === '' ? '' : ` (${reason})`;
   if (state === 'none') return [['distant copy', `${node} not known`]];
   const lag = lagText(lagBytes, lagMs, copy.isKnown);
-  const rows: (readonly [string, string])[] = [
-    ['distant copy', `${node} ${distantWord(copy)}${why}; ${lag}`],
-  ];
+  const rows: Row[] = [['distant copy', `${node} ${distantWord(copy)}${why}; ${lag}`]];
   if (resync !== null && state === 'connected') {
     const kind = resyncKinds[resync.kind] ?? resync.kind;
     const left = `${bytesText(resync.leftBytes)} to go, ${bytesText(resync.bytesPerS)}/s`;
@@ -236,7 +238,11 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
   );
 }
 
-function farmRows(farm: FarmStatus, float?: FloatStatus): readonly (readonly [string, string])[] {
+function farmRows(
+  farm: FarmStatus,
+  float: FloatStatus | undefined,
+  detail: boolean,
+): readonly Row[] {
   const leader = farm.leader === null ? '' : `, led by ${farm.leader}`;
   const hook = farm.hook === null ? 'no filter is loaded' : `${farm.hook} on ${farm.device ?? '?'}`;
   return [
@@ -246,7 +252,9 @@ function farmRows(farm: FarmStatus, float?: FloatStatus): readonly (readonly [st
     ['view', `${farm.viewEpoch}${leader}: ${farm.members.join(' ')}`],
     ['addresses', farm.vips.join(' ') + (float ? ` on ${float.holder ?? 'no server'}` : '')],
     ['filter', hook],
-    ...farm.hookReasons.map((reason) => ['', reason] as const),
+    ...(detail || farm.hook === null ? farm.hookReasons : []).map(
+      (reason) => ['', reason] as const,
+    ),
     ...(float?.tracks ?? []).map(({ name, state }) => [`track ${name}`, state] as const),
     ...(float ? [] : farm.groups).map(
       (group) => [`group ${group.name}`, `${shareText(group)}, power ${group.power}`] as const,
@@ -273,8 +281,8 @@ const resyncKinds: Readonly<Record<string, string>> = {
 const resyncSpeeds = { none: '', normal: '', hurry: '; it hurries', yield: '; it yields' };
 
 /** Describes two copies of a mirror that are not the same yet. */
-function apartRows(engine: EngineStatus): readonly (readonly [string, string])[] {
-  const rows: (readonly [string, string])[] = [];
+function apartRows(engine: EngineStatus, detail: boolean): readonly Row[] {
+  const rows: Row[] = [];
   const { state, insync, undoBytes = 0, quarantined = 0, ringUsed = 0 } = engine;
   const { resync = 0, resyncKind = '', resyncSent, resyncLeft = 0, resyncRate = 0 } = engine;
   const { dirtyBytes = 0, dirtyFiles = 0, dirtyNames: names = 0 } = engine;
@@ -284,7 +292,7 @@ function apartRows(engine: EngineStatus): readonly (readonly [string, string])[]
         ? ''
         : `; it can go back to change ${engine.baseLsn} of epoch ${engine.baseEpoch ?? '?'}`;
     const undo = undoBytes > 0 ? ` (${bytesText(undoBytes)} kept for that)` : '';
-    rows.push(['copy', `${state}${base}${undo}`]);
+    rows.push(['copy', detail ? `${state}${base}${undo}` : state]);
   }
   if (insync === false) rows.push(['other copy', 'not in sync']);
   const hasResync = resync > 0 && resyncSent !== undefined;
@@ -324,7 +332,7 @@ function apartRows(engine: EngineStatus): readonly (readonly [string, string])[]
   return rows;
 }
 
-function backlogRows({ backlog, engine }: ReplicaStatus): readonly (readonly [string, string])[] {
+function backlogRows({ backlog, engine }: ReplicaStatus): readonly Row[] {
   if (backlog === undefined) return [];
   const { bytes, takeoverMs } = backlog;
   const time =
@@ -347,10 +355,7 @@ function volumeText({ dir, store, configuredBytes, sizeBytes, freeBytes }: Volum
  * Returns the figures of the replication engine that operators need first, or all of them with
  * `detail`.
  */
-function replicaRows(
-  replica: ReplicaStatus,
-  detail: boolean,
-): readonly (readonly [string, string])[] {
+function replicaRows(replica: ReplicaStatus, detail: boolean): readonly Row[] {
   const { engine, verify } = replica;
   const reason = replica.peerReason === '' ? '' : ` (${replica.peerReason})`;
   const { last = '?', durable = '?', applied = '?' } = engineStatus(engine);
@@ -373,7 +378,7 @@ function replicaRows(
         : `durable ${durable}, applied ${applied}`,
     ],
     ...backlogRows(replica),
-    ...apartRows(engineStatus(engine)),
+    ...apartRows(engineStatus(engine), detail),
     ...(replica.behind === null ? [] : [['distant copy', behindText(replica.behind)] as const]),
     ...replica.distant.flatMap(distantRows),
     ...(verify === null
@@ -385,7 +390,7 @@ function replicaRows(
   ];
 }
 
-function offerRows({ offers = [] }: ModuleStatus): readonly (readonly [string, string])[] {
+function offerRows({ offers = [] }: ModuleStatus): readonly Row[] {
   return offers.map(({ addr, port, active }) => {
     if (port === null) return ['route', `${addr} is ${active ? 'offered' : 'withdrawn'}`];
     const where = addr === '::' ? '' : ` on ${addr}`;
@@ -393,15 +398,76 @@ function offerRows({ offers = [] }: ModuleStatus): readonly (readonly [string, s
   });
 }
 
-/** Formats one module in detail. */
-export function moduleText(module: ModuleStatus, color: boolean, detail = false): string {
+/** The rows that matter to an operator only if something is amiss, each with that condition. */
+function unusualRows({ pair, replica, farm, loopCount }: ModuleStatus) {
+  const isPrimary = pair?.role === 'primary';
+  const isLimited = (engineStatus(replica?.engine ?? {}).allowedRate ?? 0) > 0;
+  return new Map([
+    ['arbiter', pair?.arbiter.state === 'silent' || pair?.arbiter.state === 'bad'],
+    ['lease', isPrimary && pair.vip?.open === true && !pair.lease.held],
+    ['peer', replica?.peerState !== 'connected' || pair === null],
+    ['port', replica?.peerState !== 'connected'],
+    ['backlog', isLimited || (replica?.backlog?.takeoverMs ?? 0) >= 1000],
+    ['filter', farm?.hook === null],
+    ['restarts', loopCount > 0],
+  ]);
+}
+const internalRows = ['register', 'epoch', 'changes', 'view', 'resources', 'configuration'];
+
+const isServing = ({ state, readiness }: Pick<AutomaticStatus['peer'], 'state' | 'readiness'>) =>
+  (state === 'PRIM' || state === 'ALONE') && readiness === 'Ready';
+
+/** Returns who serves the clients, as far as this server knows. */
+function serverRows(module: ModuleStatus): readonly Row[] {
+  const { farm, pair } = module;
+  if (farm !== null) return [['members', farm.members.join(' ') || 'none']];
+  if (pair === null) return [];
+  if (isServing(module) && openText(module) !== 'no') return [['runs on', 'this server']];
+  const { peer } = pair;
+  const isThere = isServing(peer) && peer.reach !== 'silent';
+  return [['runs on', isThere ? peer.node : 'no server, as far as this one knows']];
+}
+
+/** Says what is well with the copy, or that there is none. The rows of the engine tell the rest. */
+function copyRows({ state, readiness, replica, pair }: ModuleStatus): readonly Row[] {
+  if (readiness !== 'Ready' || !['PRIM', 'SECOND', 'ALONE'].includes(state)) return [];
+  if (replica === null || replica.directories.length === 0)
+    return [['data', 'nothing is replicated']];
+  const { insync, state: own = 'in_sync' } = engineStatus(replica.engine);
+  const isPaired =
+    state !== 'ALONE' && replica.peerState === 'connected' && replica.behind === null;
+  const isWhole = insync !== false && own === 'in_sync' && (pair?.copy ?? 'inSync') === 'inSync';
+  return isPaired && isWhole ? [['data', 'in sync on both servers']] : [];
+}
+
+/** Names the checks that do not pass, and counts the others. */
+function checkRows({ resources, state: own, maintenance }: ModuleStatus): readonly Row[] {
+  const named = (state: string): string[] =>
+    Object.keys(resources).filter((name) => resources[name] === state);
+  const [down, open, up] = [named('down'), [...named('init'), ...named('unknown')], named('up')];
+  const texts = [
+    ...(down.length > 0 ? [`FAILING: ${down.join(', ')}`] : []),
+    // The checks of an application do not run where the application does not.
+    ...(open.length > 0 && !['SECOND', 'STOP'].includes(own)
+      ? [`no result: ${open.join(', ')}`]
+      : []),
+    // During a maintenance, a mirror's health gate counts as passing whatever happens.
+    ...(up.length > 0 && !maintenance ? [`${up.length} passing`] : []),
+  ];
+  return texts.length === 0 ? [] : [['checks', texts.join('; ')]];
+}
+
+/** Returns the facts about a module. Without `detail`, its internals are left out. */
+function moduleRows(module: ModuleStatus, detail: boolean): readonly Row[] {
   const resources = Object.entries(module.resources).map(([name, value]) => `${name} ${value}`);
-  const rows: readonly (readonly [string, string])[] = [
-    ...(module.farm === null ? [] : farmRows(module.farm, module.float)),
+  const rows: readonly Row[] = [
+    ...(module.farm === null ? [] : farmRows(module.farm, module.float, detail)),
     ...(module.pair === null ? [] : pairRows(module.pair)),
     ...(module.cards ?? []).map((group) => ['address', cardsText(group)] as const),
     ...offerRows(module),
+    ...copyRows(module),
     ...(module.replica === null ? [] : replicaRows(module.replica, detail)),
+    ...checkRows(module),
     ...(resources.length === 0 ? [] : [['resources', resources.join(', ')] as const]),
     // The restart above the limit was not a restart: it stopped the module.
     [
@@ -411,16 +477,29 @@ export function moduleText(module: ModuleStatus, color: boolean, detail = false)
         : `${Math.min(module.loopCount, module.maxloop)} of at most ${module.maxloop}`,
     ],
     ['configuration', module.signature.slice(0, 8)],
-    ...module.why.map((reason) => ['why', reason] as const),
   ];
-  const width = Math.max(...rows.map(([name]) => name.length));
-  const lines = rows.map(([name, text]) => `  ${name.padEnd(width)}  ${text}\n`);
-  return (
-    table([module.name, module.mode], [['', stateCell(module)]], color) +
-    lines.join('') +
-    risksText(module.name, module.protection, color) +
-    backupText(module, Date.now(), true) +
-    operationsText(module.operations) +
-    updateText(module)
+  const unusual = unusualRows(module);
+  return rows.filter(([name]) => detail || (unusual.get(name) ?? !internalRows.includes(name)));
+}
+
+/** Formats one module: the verdict, what is wrong and what to do, and then the facts. */
+export function moduleText(
+  module: ModuleStatus,
+  color: boolean,
+  detail = false,
+  lastChange: RoleChange | null = null,
+): string {
+  const { name, mode, protection, why } = module;
+  const verdict = (detail ? risksText : remediesText)(name, protection, color);
+  const rows: readonly (readonly Cell[])[] = [
+    ...serverRows(module),
+    ['this server', stateCell(module)],
+    ...moduleRows(module, detail),
+    ...(lastChange === null ? [] : [['last change', lastChange.text]]),
+  ];
+  return parts(
+    (verdict || `${name} has no verdict yet\n`) + why.map((reason) => `  ${reason}\n`).join(''),
+    table(['mode', mode], rows, color, '  '),
+    backupText(module, Date.now(), true) + operationsText(module.operations) + updateText(module),
   );
 }

@@ -38,7 +38,7 @@ export const riskErrors = {
   },
   'HF-RISK-010': {
     sentence: '{node} is {state} ({readiness}), and not a secondary with an up-to-date copy',
-    hint: 'A resynchronisation ends by itself, if the firewalls admit the port of the replication, which `holdfast status {module}` shows. Otherwise, `holdfast why {module} -H {node}` shows the reason and the next step.',
+    hint: 'A resynchronisation ends by itself, if the firewalls admit the port of the replication, which `holdfast status {module} --detail` shows. Otherwise, `holdfast why {module} -H {node}` shows the reason and the next step.',
   },
   'HF-RISK-011': {
     sentence: '{node} serves without a secondary that is known to be up to date',

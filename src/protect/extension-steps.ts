@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { unordered } from '../agent/history/order-context.ts';
 import { isWithin } from '../agent/inspection/places.ts';
 import { engineFolder } from '../agent/mirror/ports.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
@@ -71,7 +72,7 @@ export class ExtensionSteps {
     await agent.installModule(this.#module, archive, true);
     // Neither the first directory of a mirror nor a wider one has a history by which it could be known.
     if (inner.length > 0 || (dirs.length > 0 && position === 0))
-      await agent.prim(this.#module, false, true);
+      await unordered(() => agent.prim(this.#module, false, true));
     else if (restarts) await agent.command(this.#module, 'start');
   }
 

@@ -4,6 +4,7 @@ import { mkdir, readdir, readFile, symlink } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { unordered } from '../agent/history/order-context.ts';
 import { listedUnits } from '../agent/app/listed-units.ts';
 import { CronJobs, type Remainder } from '../agent/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
@@ -403,11 +404,11 @@ export class LocalServer {
       await finishCopy(volume);
     }
     try {
-      await this.#agent.prim(module, false, false);
+      await unordered(() => this.#agent.prim(module, false, false));
     } catch (error) {
       // The arbiter remembers an earlier mirror of this name, which no server has any more.
       if (!hasNamesake(this.#status(module), this.#agent.node)) throw error;
-      await this.#agent.prim(module, false, true);
+      await unordered(() => this.#agent.prim(module, false, true));
     }
   }
 

@@ -83,7 +83,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     await guest.isServed();
     assert.equal(await guest.bootId(), firstBoot);
     assert.equal(guest.connections, 1);
-    assert.match(await world.order('status db'), /s2 passed a rehearsal/);
+    assert.match(await world.order('status db --detail'), /s2 passed a rehearsal/);
     assert.match(await world.order(command, world.standby), /nothing was changed/);
   });
 
@@ -118,7 +118,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
 
   test('a reboot or a shutdown from within is no failure of the host', async () => {
     const { primary } = world;
-    const restarts = async () => /restarts +\d+/.exec(await world.order('status db'))?.[0];
+    const restarts = async () => /restarts +\d+/.exec(await world.order('status db --detail'))?.[0];
     const [former, count] = [await guest.bootId(), await restarts()];
     await run('virsh reboot --mode agent db');
     await world.until(async () => assert.notEqual(await guest.bootId(), former), bootMs);

@@ -4,6 +4,7 @@ import type { AgentClient } from '../../client/client.ts';
 import type { EvacuationPlan } from '../../contract/planned-work.ts';
 import { HoldfastError } from '../../errors.ts';
 import { moduleLine } from '../format.ts';
+import { interruptionText } from '../rolling-text.ts';
 import type { Io } from '../io.ts';
 import { act, type CommonOptions, printJson, type Run, withJson } from '../run.ts';
 import { nodeNamed } from '../servers.ts';
@@ -49,7 +50,10 @@ async function leave(
   let plan = await client.ask<EvacuationPlan>({ method: 'GET', path: '/evacuate/preview' });
   const isEmpty = plan.steps.length === 0;
   if (!json && (dryRun || force || plan.risks.length === 0)) {
-    const lines = [...plan.steps, ...plan.risks.map((risk) => `risk: ${risk}`)];
+    const { steps, risks } = plan;
+    const named = (verb: RegExp): string[] => steps.flatMap((step) => verb.exec(step)?.[1] ?? []);
+    io.out(interruptionText(named(/^(\S+) moves to /), named(/^(\S+) is drained/)));
+    const lines = [...risks.map((risk) => `risk: ${risk}`), ...steps];
     io.out(isEmpty ? `no module runs on ${node}\n` : `${lines.join('\n')}\n`);
   }
   if (!dryRun) plan = await client.ask({ ...order, path: '/evacuate', json: { force } });

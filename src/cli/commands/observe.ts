@@ -92,7 +92,7 @@ function explanationText(module: Explanation, color: boolean): string {
 }
 
 /** An agent of an older version does not know the question, and its reasons are still worth printing. */
-function lastChangeOf(client: AgentClient, module: string): Promise<RoleChange | null> {
+export function lastChangeOf(client: AgentClient, module: string): Promise<RoleChange | null> {
   const path = `/modules/${encodeURIComponent(module)}/last-change`;
   return client.ask<RoleChange | null>({ method: 'GET', path }).catch(() => null);
 }

@@ -16,6 +16,7 @@ import { HoldfastError } from '../../errors.ts';
 import { Pace } from '../../system/pace.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Io } from '../io.ts';
+import { planText, withCaveat } from '../plan-text.ts';
 import { risksText } from '../protection-text.ts';
 import {
   act,
@@ -48,6 +49,7 @@ interface ProtectOptions
   readonly volume?: readonly string[];
   readonly volumeSize?: string;
   readonly dryRun?: boolean;
+  readonly detail?: boolean;
 }
 
 /** A first copy may take days. */
@@ -107,14 +109,19 @@ export function protectCommands(program: Command, run: Run): void {
     )
     .option('--farm', 'run the application on all servers, and replicate nothing')
     .option('--servers <names>', 'the servers, separated by commas (default: all)', collect)
-    .option('--port <port>', 'the port that shows whether the application is ready', portOption)
+    .option(
+      '--port <port>',
+      'the port that shows whether the application is ready; for an existing module, the port to which it has moved',
+      portOption,
+    )
     .option('--health <url>', 'the path or URL of a page that shows whether it is healthy')
     .option('--check <command>', 'a shell command that succeeds while it is healthy')
     .option('--preset <name>', 'use this preset, or "none" (default: recognised from the units)')
     .addOption(timingOption())
     .option('-m, --module <name>', 'a name for the new module (default: that of the first unit)')
     .option('--install', 'install the packages and locales that the other servers lack')
-    .option('--dry-run', 'only print the plan');
+    .option('--dry-run', 'only print the plan')
+    .option('--detail', 'list every step of the plan');
   act(run, command, (options: ProtectOptions, words) => {
     const units = words as unknown as readonly string[];
     if (units.length === 0 && options.vm === undefined)
@@ -155,6 +162,7 @@ async function protect(io: Io, options: ProtectOptions, units: readonly string[]
     dir: dirs,
     volume: volumes,
     dryRun = false,
+    detail = false,
     json = false,
     ...rest
   } = options;
@@ -164,7 +172,9 @@ async function protect(io: Io, options: ProtectOptions, units: readonly string[]
   const { module, exists, obstacles } = plan;
   if (!json)
     io.out(
-      exists ? `the module "${module}" already exists: nothing was changed\n` : planText(plan),
+      exists
+        ? `the module "${module}" already exists: nothing was changed\n`
+        : planText(plan, detail),
     );
   if (obstacles.length > 0) throw new ManyErrors(obstacles);
   if (dryRun) {
@@ -179,10 +189,10 @@ async function protect(io: Io, options: ProtectOptions, units: readonly string[]
   });
   if (json) return printJson(io, await work);
   const { protection } = await withProgress(io, client, module, work);
-  io.out(
+  const verdict =
     risksText(module, protection ?? undefined, io.color) ||
-      `\`holdfast status ${module}\` shows the verdict\n`,
-  );
+    `\`holdfast status ${module}\` shows the verdict\n`;
+  io.out(withCaveat(verdict, plan));
 }
 
 async function withProgress(
@@ -205,32 +215,4 @@ async function withProgress(
     last = now.text;
     io.out(`${last}\n`);
   }
-}
-
-function planText(plan: ProtectPlan): string {
-  const acks = {
-    strict: 'strict: every write waits for the other server',
-    fsync: 'fsync: what the application syncs is on both servers',
-  };
-  const facts = {
-    preset: [plan.preset ?? 'none'],
-    units: plan.units,
-    users: plan.users,
-    ports: plan.ports.map(
-      ({ port, protocol, addrs }) => `${port}/${protocol} on ${addrs.join(', ')}`,
-    ),
-    directories: plan.directories.map(
-      ({ path, source, volume }) => `${path} (${volume ? 'a volume' : source})`,
-    ),
-    ack: plan.ack === null ? [] : [acks[plan.ack]],
-    checks: plan.checks ?? [],
-    client: plan.client === undefined ? [] : [plan.client],
-    steps: plan.steps,
-    notes: plan.notes,
-  };
-  const rows = Object.entries(facts).flatMap(([label, values]) =>
-    values.map((value, at) => `  ${(at === 0 ? label : '').padEnd(13)}${value}\n`),
-  );
-  const whose = plan.guest ? `for the guest ${plan.guest.name}` : `at ${plan.vips.join(', ')}`;
-  return `${plan.module}: a ${plan.mode} on ${plan.servers.join(', ')} ${whose}\n${rows.join('')}`;
 }

@@ -5,6 +5,7 @@
 import type { Command } from 'commander';
 import type { AgentClient } from '../../client/client.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
+import type { RoleChange } from '../../core/history/role-change.ts';
 import { noChannelText } from '../alert-text.ts';
 import { exitCodeOf, quietExitCodeOf, stateCodes } from '../exit.ts';
 import {
@@ -19,6 +20,7 @@ import {
 } from '../run.ts';
 import { moduleText, nodeText } from '../status-text.ts';
 import { watch } from '../watch.ts';
+import { lastChangeOf } from './observe.ts';
 
 interface StatusOptions extends CommonOptions {
   readonly watch?: boolean;
@@ -32,9 +34,12 @@ export function statusCommand(program: Command, run: Run): void {
     program
       .command('status')
       .description('show this server, its modules, the other servers and the alerts'),
-    'show only this module, in detail',
+    'show the verdict on this module, what to do, and where it runs',
   )
-    .option('-d, --detail', 'include all figures of the replication engine of a mirror')
+    .option(
+      '-d, --detail',
+      'add the evidence and the internals, such as epochs, leases and all figures of the replication',
+    )
     .option('-w, --watch', 'update the output whenever something happens, until Ctrl-C')
     .option('-q, --quiet', 'print nothing; the exit code is the state of the module');
   act(
@@ -61,14 +66,23 @@ async function showStatus(run: Run, options: StatusOptions): Promise<void> {
   if (isUnheard && options.json !== true) run.io.out(`\n${noChannelText}`);
 }
 
-function read(client: AgentClient, options: StatusOptions): Promise<NodeStatus | ModuleStatus> {
-  return options.module === undefined ? client.status() : client.module(options.module);
+/** Only the text of a module has its last change. */
+type Shown = NodeStatus | (ModuleStatus & { readonly lastChange?: RoleChange | null });
+
+async function read(client: AgentClient, { module, json }: StatusOptions): Promise<Shown> {
+  if (module === undefined) return client.status();
+  if (json === true) return client.module(module);
+  const [status, lastChange] = await Promise.all([
+    client.module(module),
+    lastChangeOf(client, module),
+  ]);
+  return { ...status, lastChange };
 }
 
-function textOf(value: NodeStatus | ModuleStatus, run: Run, options: StatusOptions): string {
+function textOf(value: Shown, run: Run, options: StatusOptions): string {
   const { color } = run.io;
   const detail = options.detail === true;
-  if (!('modules' in value)) return moduleText(value, color, detail);
+  if (!('modules' in value)) return moduleText(value, color, detail, value.lastChange);
   const node = nodeText(value, run.io.nowMs(), color);
   if (!detail) return node;
   return [node, ...value.modules.map((module) => moduleText(module, color, true))].join('\n');

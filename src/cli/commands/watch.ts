@@ -245,7 +245,7 @@ function resultText(
     return `${line}${unit} is watched already, by the module ${module}: nothing was changed${start}\n`;
   }
   const next = [
-    [`holdfast status -m ${module}`, 'shows the checks'],
+    [`holdfast status ${module} --detail`, 'shows the checks'],
     [`holdfast maintenance on ${module} --for 1h`, 'before you work on it'],
     [`holdfast unwatch ${module}`, `ends this; ${unit} keeps running`],
   ];

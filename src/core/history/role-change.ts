@@ -149,6 +149,7 @@ class Story {
     if (isSecondary) this.#onSecondary(event);
     else if (serving.has(to)) this.#onServing(event);
     else if (to === 'poststop') this.#onStop(event, this.#cause(why));
+    else if (to === 'primOpening' && this.last?.kind === 'follow') this.#onRising(event, this.last);
     else if (serving.has(from) && this.#isServing) {
       this.#isServing = false;
       this.#handoverCause = this.#cause(why);
@@ -186,6 +187,13 @@ class Story {
   #onSecondary(event: PastEvent): void {
     const cause = this.#startCause();
     if (this.last?.kind !== 'leave') this.#tell('follow', event, 'became secondary', cause);
+  }
+
+  /** The roles have not changed until the application answers, but the takeover is the news. */
+  #onRising({ wallMs }: PastEvent, last: RoleChange): void {
+    const { node, clock } = this.#context;
+    const text = `${node} began to take over at ${clock(wallMs)}, after it had been secondary since ${clock(last.wallMs)}`;
+    this.last = { ...last, text };
   }
 
   #onStop(event: PastEvent, cause: string): void {
@@ -238,7 +246,10 @@ class Story {
 
   /** Returns why the module has come up, and forgets it. */
   #startCause(): string {
-    const order = this.#order === null ? '' : ordered(this.#order.verb, this.#order.by);
+    const { verb = '', by = '' } = this.#order ?? {};
+    // `protect` and `sync` assign the first roles themselves, which explains nothing to a reader.
+    const isInternal = by === '' && /^(?:prim|second)\b/.test(verb);
+    const order = verb === '' || isInternal ? '' : ordered(verb, by);
     const cut = this.#wasCutOff ? 'the server had gone down while the module was running' : '';
     this.#order = null;
     this.#wasCutOff = false;

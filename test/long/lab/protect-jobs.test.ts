@@ -145,7 +145,7 @@ describe('what moves with a service', { skip: lacksForSystemd('cron') }, () => {
     assert.match(await world.protect('kiln --dry-run', 3), /HF-PROTECT-060.*busybox does not ask/);
     assert.match(
       await world.protect('kiln --dry-run --ignore /var/lib/kiln/of-s1', 3),
-      /units +milter.service\n +kiln.service[^]*nothing was changed$/,
+      /units +milter.service, kiln.service[^]*nothing was changed$/,
     );
   });
 

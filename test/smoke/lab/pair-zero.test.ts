@@ -96,7 +96,10 @@ describe('a mirror from nothing', { skip: absent, timeout: 400_000 }, () => {
     await cli(db1, 'prim', 'notes');
     await becomes(db1, 'PRIM Ready');
     await becomes(db2, 'SECOND Ready');
-    assert.match(await cli(db2, 'status', 'notes'), /arbiter +witness w1 \(.*\), answers/);
+    assert.match(
+      await cli(db2, 'status', 'notes', '--detail'),
+      /arbiter +witness w1 \(.*\), answers/,
+    );
     assert.equal(await ask('-d one'), '1\n');
     assert.match(await ask('-i'), /^X-Holdfast-Node: db1\r\n/m);
   });

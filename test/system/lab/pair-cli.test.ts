@@ -41,7 +41,7 @@ describe('the operator of a mirror that decides for itself', { skip, timeout: 40
     );
     await cli(a, 'prim', name);
     await whole(a);
-    const status = await cli(a, 'status', name);
+    const status = await cli(a, 'status', name, '--detail');
     assert.match(status, /arbiter +directory .*, answers\n/);
     assert.match(status, /register +epoch \d+, primary s1, up to date: s1 and s2\n/);
     assert.match(status, /other server +s2 SECOND \(Ready\), heard\n/);
@@ -91,7 +91,7 @@ describe('the operator of a mirror that decides for itself', { skip, timeout: 40
       const said = await cli(b, verb, name).then(() => 'done', String);
       assert.match(said, new RegExp(`HF-MIRROR-042.*${pid} \\(sleep\\) has ${dir}/log open`), verb);
     }
-    assert.match(await cli(b, 'status', name), /^ +STOP \(NotReady\)/m);
+    assert.match(await cli(b, 'status', name), /^ +this server +STOP \(NotReady\)/m);
     await sh(b, `kill ${pid}`);
     await cli(b, 'start', name);
     await whole(a);

@@ -185,10 +185,10 @@ describe('status', () => {
     const hookReasons = ['xdp native: the driver has none'];
     const farm = farmStatus({ draining: true, hookReasons });
     node.modulesHere = [moduleStatus({ farm, loopCount: 4 })];
-    const { out } = await cli(node, ['status', 'web']);
-    assert.equal((await cli(node, ['status', '-m', 'web'])).out, out);
+    const { out } = await cli(node, ['status', 'web', '--detail']);
+    assert.equal((await cli(node, ['status', '-m', 'web', '--detail'])).out, out);
     for (const line of [
-      /^web {2}farm\n {5}UP \(Ready\)$/m,
+      /^ {2}mode +farm\n.*\n {2}this server +UP \(Ready\)$/m,
       /^ {2}serving {8}draining$/m,
       /^ {2}view +4, led by n1: n1 n2$/m,
       /^ {2}addresses +10\.0\.0\.100$/m,

@@ -136,12 +136,12 @@ describe('status of a mirror', () => {
   });
 
   test('of one module', async () => {
-    const { out } = await cli(node(), ['status', 'db']);
+    assert.doesNotMatch((await cli(node(), ['status', 'db'])).out, /resend/);
+    const { out } = await cli(node(), ['status', 'db', '--detail']);
     assert.match(out, /^ {2}peer +n2 connected$/m);
     assert.match(out, /^ {2}epoch +3$/m);
     assert.match(out, /^ {2}directory +\/srv\/data$/m);
     assert.match(out, /^ {2}changes +last 120, durable on n2 118, applied 110$/m);
-    assert.doesNotMatch(out, /resend/);
   });
 
   test('during a resync: its speed, what is missing, and the time that remains', async () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { HoldfastError } from '../../../src/errors.ts';
 import type { ModuleStatus, AutomaticStatus } from '../../../src/contract/agent.ts';
+import type { Protection } from '../../../src/contract/protection.ts';
 import {
   cli,
   eventRecord,
@@ -288,7 +289,7 @@ describe('primforce', () => {
 describe('what a mirror that decides shows', () => {
   test('status and why name the arbiter, the register and the other server', async () => {
     const { n1 } = servers();
-    const { out } = await cli(n1, ['status', 'db']);
+    const { out } = await cli(n1, ['status', 'db', '--detail']);
     assert.match(out, /arbiter +witness w1 \(10.0.0.9:9530\), answers\n/);
     assert.match(out, /register +epoch 7, primary n1, up to date: n1 and n2\n/);
     assert.match(out, /other server +n2 SECOND \(Ready\), heard\n/);
@@ -304,10 +305,35 @@ describe('what a mirror that decides shows', () => {
     assert.match((await cli(n1, ['status'])).out, /db +mirror +PRIM \(Ready\) +yes +with n2/);
   });
 
+  test('status begins with the verdict and the remedy, and leaves the internals out', async () => {
+    const risk = { id: 'HF-RISK-016', text: 'takeovers are off', remedy: 'Switch them on.' };
+    const protection = { verdict: 'atRisk', risks: [risk] } as unknown as Protection;
+    const resources = { 'tcp.a': 'up', 'tcp.b': 'down' } as const;
+    const { n1 } = servers({ ...mirror(), protection, resources });
+    const { out } = await cli(n1, ['status', 'db']);
+    assert.match(
+      out,
+      /^db is at risk\n {2}takeovers are off\n {4}HF-RISK-016: Switch them on.\n\n/,
+    );
+    assert.match(out, /runs on +this server\n[^]*checks +FAILING: tcp.b; 1 passing\n/);
+    assert.doesNotMatch(out, /epoch|lease|register|arbiter|durable/);
+    assert.deepEqual(
+      JSON.parse((await cli(n1, ['status', 'db', '--json'])).out),
+      n1.modulesHere[0],
+    );
+  });
+
+  test('without --detail, status still names a silent arbiter and an expired lease', async () => {
+    const arbiter = { text: 'witness w1', state: 'silent', why: '' } as const;
+    const { n1 } = servers(mirror({ arbiter, lease: { rule: 'own', held: false } }));
+    const { out } = await cli(n1, ['status', 'db']);
+    assert.match(out, /runs on +no server[^]*DOES NOT ANSWER[^]*lease +EXPIRED/);
+  });
+
   test('a register that has not been read is not called empty', async () => {
     const arbiter = { text: 'witness w1', state: 'unknown', why: '' } as const;
     const { n1 } = servers(mirror({ record: null, arbiter }));
-    assert.match((await cli(n1, ['status', 'db'])).out, /register +not read yet\n/);
+    assert.match((await cli(n1, ['status', 'db', '--detail'])).out, /register +not read yet\n/);
   });
 
   test('what is not as it should be', async () => {
@@ -323,7 +349,7 @@ describe('what a mirror that decides shows', () => {
         vip: { addrs: ['10.0.0.100'], open: true, device: null, hook: null },
       }),
     );
-    const { out } = await cli(n1, ['status', 'db']);
+    const { out } = await cli(n1, ['status', 'db', '--detail']);
     assert.match(out, /witness w1, DOES NOT ANSWER: no route\n/);
     assert.match(out, /register +empty: no server has been primary yet\n/);
     assert.match(out, /other server +n2 not heard yet\n/);

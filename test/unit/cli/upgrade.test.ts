@@ -68,7 +68,10 @@ function farm(change: Partial<Server> = {}) {
 
 test('each server is restarted once, and a dry run restarts none', async () => {
   const { restarted, run } = farm();
-  assert.match((await run(['--dry-run'])).out, /^n2 runs 1, installed 2: drain web, restart\nn1 /);
+  assert.match(
+    (await run(['--dry-run'])).out,
+    /^interruption: clients of web lose .*\nn2 runs 1, installed 2: drain web, restart\nn1 /,
+  );
   assert.deepEqual(restarted, []);
   for (let round = 0; round < 2; round++) assert.equal((await run()).code, 0);
   assert.deepEqual(restarted, ['n2', 'n1']);

@@ -87,6 +87,25 @@ describe('the last change of a mirror', () => {
     assertBothTell(...pair(), 's1 became primary at 3602: anna ordered `prim`');
   });
 
+  test('an order that nobody has typed is not given as a cause', () => {
+    const joined = (data: Data) =>
+      new Journal('s2', 'mirror')
+        .add(1, 'command', 'second fullsync', data)
+        .move(3, 'prestart waiting secondOpening second', '', 2)
+        .last()?.text;
+    assert.equal(joined({}), 's2 became secondary at 3');
+    assert.equal(
+      joined({ by: 'anna' }),
+      's2 became secondary at 3: anna ordered `second fullsync`',
+    );
+  });
+
+  test('a takeover is told while the application is still starting', () => {
+    const [, s2] = pair();
+    s2.move(11, 'secondStopping primOpening primStarting', 'epoch 3 granted, after s1', 3);
+    assert.match(s2.last()?.text ?? '', /^s2 began to take over at 11, /);
+  });
+
   test('a takeover stays the last change when a paused primary learns of it', () => {
     const [s1, s2] = pair();
     s2.add(10.8, 'peer', 's1 is suspect', { suspectMs: 800, heardMs: 10_000 });
