@@ -32,7 +32,7 @@ export interface ProtectOrder {
   readonly farm?: boolean | undefined;
   /** All servers of the cluster by default. The one that is asked is always among them. */
   readonly servers?: readonly string[] | undefined;
-  /** The port that shows whether the application is ready. */
+  /** The port that shows whether the application is ready. An existing module changes to it. */
   readonly port?: number | undefined;
   /** The path or the URL of an HTTP request that shows whether it is healthy. */
   readonly health?: string | undefined;

@@ -176,4 +176,14 @@ export const protectErrors = {
     hint: "Nothing was changed. `holdfast status {module} -H '*'` shows its state on all servers.",
     http: 409,
   },
+  'HF-PROTECT-066': {
+    sentence: '{module} cannot change to port {port}, because {reason}',
+    hint: "Nothing was changed. Run `holdfast maintenance on {module} -H '*'`, set the port in the application's own settings, and restart its unit wherever it runs. Then repeat this command, and end the maintenance.",
+    http: 409,
+  },
+  'HF-PROTECT-067': {
+    sentence: '{module} has no TCP port that --port could replace',
+    hint: 'Nothing was changed. Edit its userconfig.xml, and apply that with `holdfast config {module}`.',
+    http: 409,
+  },
 } as const;

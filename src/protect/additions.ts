@@ -39,8 +39,12 @@ export async function findAdditions({
     return { ...app, ignored: unique([...ignore, ...more]) };
   };
   const named = await look(order.units);
-  // Whoever only leaves something out expects no restart.
-  if (order.ignore?.length && !dirs?.length && order.units.length === 0)
+  // Whoever only leaves something out or changes the port expects no restart.
+  if (
+    (order.ignore?.length || order.port !== undefined) &&
+    !dirs?.length &&
+    order.units.length === 0
+  )
     return { app: named, guests: [] };
   const places = [...present.dirs, ...named.directories.map(({ path }) => path)];
   const guests = await guestsOf([...present.units, ...named.units], places, named.ignored);

@@ -23,6 +23,7 @@ import { extendedXml } from './extension-xml.ts';
 import { type LocalServer, type ServerState, surveyMs } from './local-server.ts';
 import { obstaclesOn } from './obstacles.ts';
 import { existingPlan, hasUnit, surveyAll, watchesOn } from './plan.ts';
+import { mainPortsOf, planPort } from './port-change.ts';
 import { mayAnswerAt, placesText } from './ports.ts';
 import { filesOf } from './preset-files.ts';
 import { compareFindings } from './preset-findings.ts';
@@ -38,6 +39,8 @@ export interface Repetition {
   readonly xml: string;
   /** The order with only the further units. */
   readonly order: ProtectOrder;
+  /** The port of the order, unless the module has it already. */
+  readonly newPort: number | null;
   /** The answer if nothing is to be done. */
   readonly unchanged: ProtectPlan;
   /** The server that must carry it out; null if it merely repeats the first order. */
@@ -79,7 +82,14 @@ export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Rep
   const installed = (await team.local.modules()).find(({ name }) => name === module);
   // All that cannot be added must be as it is.
   const vips = hasVips ? order.vips : (installed?.vips ?? []);
-  const fixed = { ...order, vips, units: record.names.slice(0, 1), dirs: [], ignore: [] };
+  const fixed = {
+    ...order,
+    vips,
+    units: record.names.slice(0, 1),
+    dirs: [],
+    ignore: [],
+    port: undefined,
+  };
   const unchanged = await existingPlan(team, fixed);
   if (unchanged === null || installed === undefined)
     throw new HoldfastError('HF-PROTECT-024', { module });
@@ -87,9 +97,14 @@ export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Rep
     throw wrongValue('--dir', 'an option for a farm, which replicates nothing');
   const units = order.units.filter((unit) => !means(record, unit));
   const xml = (await team.agent.storedConfig(module)).inForce ?? '';
-  const found = { record, installed, xml, unchanged, order: { ...order, vips, units } };
+  // Without a TCP port to check, the first order may have named any port of the application.
+  const main = mainPortsOf(installed);
+  const ports = main.length > 0 ? main : record.plan.ports.map(({ port }) => port);
+  const newPort = order.port === undefined || ports.includes(order.port) ? null : order.port;
+  const found = { record, installed, xml, unchanged, newPort, order: { ...order, vips, units } };
   const isKnown =
     units.length === 0 &&
+    newPort === null &&
     areWithin(order.dirs, installed.dirs) &&
     areWithin(order.ignore, installed.ignored);
   if (hasVips && isKnown) return { ...found, source: null, states: [] };
@@ -214,11 +229,11 @@ function stepsOf({ assignment, units, dirs, restarts }: Extension, node: string)
 async function assignmentOf(
   again: Repetition,
   app: Application,
-  plan: Pick<ProtectPlan, 'xml' | 'ack' | 'checks'>,
+  plan: Pick<ProtectPlan, 'xml' | 'ack' | 'checks' | 'ports' | 'client'>,
   folders: Assignment['folders'],
 ): Promise<Assignment> {
   const { record, installed, order } = again;
-  const { directories, preset, users, ports } = record.plan;
+  const { directories, preset, users } = record.plan;
   const serving = joinedStates(record.serving, await statesOf(app.units));
   const units = [...installed.units, ...app.units];
   const skipped = app.presets.flatMap((one) => one.notReplicated ?? []);
@@ -236,7 +251,7 @@ async function assignmentOf(
     plan: {
       ...{ ...record.plan, ...plan, units },
       users: unique([...users, ...app.users]),
-      ports: [...ports, ...app.ports],
+      ports: [...plan.ports, ...app.ports],
       preset: [preset ?? [], app.presets.map(({ name }) => name)].flat().join(', ') || null,
       directories: [
         ...directories.filter(({ path }) => !innerOf(again, app).includes(path)),
@@ -252,6 +267,7 @@ async function configure(
   again: Repetition,
   app: Application,
   guests: readonly string[],
+  port: Awaited<ReturnType<typeof planPort>>,
 ) {
   const { record, installed } = again;
   const { gate, monitors, refusals } = await chooseChecks(app, await team.agent.processes());
@@ -262,7 +278,7 @@ async function configure(
   const isOurs = installed.ack === record.plan.ack;
   const hasNew = dirs.some((dir) => !installed.dirs.some((one) => isWithin(one, [dir])));
   const isStrict = hasNew && isOurs && (app.ack === 'strict' || installed.ack === null);
-  const xml = extendedXml(again.xml, {
+  const xml = extendedXml(port.changed.xml, {
     ...{ dirs, ignored, isStrict, compared: app.compared },
     notReplicated: app.presets.flatMap((one) => one.notReplicated ?? []),
     units: { first: guests, last: app.units.filter((unit) => !guests.includes(unit)) },
@@ -272,6 +288,7 @@ async function configure(
     ],
   });
   const steps = [
+    ...port.steps,
     ...ignored.map(
       (path) =>
         `Ignore ${path}${isWithin(path, installed.dirs) ? ', which is still replicated' : ''}.`,
@@ -281,9 +298,9 @@ async function configure(
       ? ['Let every write wait for the other server.']
       : []),
   ];
-  const texts = [...(record.plan.checks ?? []), ...checks.map(checkText)];
+  const texts = [...port.changed.checks, ...checks.map(checkText)];
   const ack = isStrict ? ('strict' as const) : record.plan.ack;
-  return { steps, refusals, plan: { xml, ack, checks: texts } };
+  return { steps, refusals, plan: { ...port.changed, xml, ack, checks: texts } };
 }
 
 export async function planExtension(team: Team, again: Repetition): Promise<PlannedExtension> {
@@ -294,6 +311,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
   const { module } = record.plan;
   if (again.source !== agent.node) throw notNow(module, 'it has just moved');
   const present = await presentOf(again);
+  const port = await planPort(team, again, present.presets);
   const question = { order, present, services: await agent.processes() };
   const found = await inSubprocess<typeof findAdditions>('additions', question, surveyMs);
   const covered = [...installed.compared, ...installed.dirs];
@@ -301,7 +319,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
     ...found.app,
     compared: found.app.compared.filter((path) => !isWithin(path, covered)),
   };
-  const configured = await configure(team, again, app, found.guests);
+  const configured = await configure(team, again, app, found.guests, port);
   const { equaliser, ...examined } = await examine(team, again, app);
   const assignment = await assignmentOf(again, app, configured.plan, examined.folders);
   const files = [...filesOf(app.presets, app.units, order.vips), ...filesFor(module, app)].filter(
@@ -340,6 +358,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
       ...stepsOf(extension, agent.node),
     ],
     notes: [
+      ...port.notes,
       ...app.presets.flatMap(({ notes = [] }) => notes),
       ...(app.notes ?? []),
       ...attachments.notes,

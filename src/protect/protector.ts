@@ -180,7 +180,9 @@ export class Protector {
     const again = await repetitionOf(this.#team, order);
     if (again !== null) {
       const plan = await this.#extend(again, { ...attempt, names: again.order.units }, operation);
-      const drills = plan.exists ? [] : elementsIn(spell(plan.xml), 'drill');
+      // The standby gets the application's new port only with the next `sync`, which rehearses it.
+      const drills =
+        plan.exists || again.newPort !== null ? [] : elementsIn(spell(plan.xml), 'drill');
       return { plan, isRehearsed: drills.some((one) => valueIn(one, 'proof') === 'on') };
     }
     const planned = await planFor(this.#team, order);

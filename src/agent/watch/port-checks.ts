@@ -144,7 +144,7 @@ export async function addressFor({ addrs, port }: ServicePort): Promise<string |
 }
 
 /** Looks once, as the check will. Returns null if it succeeds. */
-function failureOf(
+export function failureOf(
   check: PortCheck,
   signal = AbortSignal.timeout(answerMs),
 ): Promise<string | null> {

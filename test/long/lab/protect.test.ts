@@ -72,7 +72,8 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
     assert.equal(await stateOf(s2, 'shop'), 'disabled inactive');
     assert.match(await protect('shop.service --json', 1, s2), /"changed": ?false/);
     assert.match(await protect('shop', 99), /HF-PROTECT-011/);
-    for (const other of ['--port 80', '--preset samba', '--timing wan']) {
+    assert.match(await said(s1, 'protect shop --vip 10.50.1.1 --port 80'), /HF-PROTECT-066/);
+    for (const other of ['--preset samba', '--timing wan']) {
       const words = `protect shop --vip 10.50.1.1 ${other}`;
       assert.match(await said(s1, words), /HF-PROTECT-011/, other);
     }
@@ -148,7 +149,7 @@ describe('protect', { skip: lacksForSystemd('cron') }, () => {
     // The command may take longer than `sh` waits, and the order goes on without it.
     const running = protect('slow', 41);
     const portOf = () =>
-      sh(s1, 'holdfast status slow | awk \'$1 == "port" { print $2 }\' | grep .');
+      sh(s1, 'holdfast status slow --detail | awk \'$1 == "port" { print $2 }\' | grep .');
     await world.until(portOf, 60_000);
     await sh(
       s2,
