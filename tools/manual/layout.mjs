@@ -4,8 +4,6 @@ import { errorsPage, linkTo } from './markdown.mjs';
 /** @typedef {Map<string, import('./markdown.mjs').Section[]>} Outlines The sections of all pages, by their paths. */
 
 const escaped = (text) => text.replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
-const capitalized = (text) =>
-  text.replace(/^[a-z](?=[a-z]*( |,|$))(?!oldfast)/, (first) => first.toUpperCase());
 
 /** Returns whether a page is for those who work on Holdfast, and so lies outside the reading order. */
 export const isInternal = (path) => /^(internals\/|decisions\/|dependencies\.)/.test(path);
@@ -20,7 +18,7 @@ export function navigation(outlines) {
   for (const { level, title, links } of outlines.get('index.html')) {
     if (level === 2) groups.push({ title, links: [] });
     for (const { path, text } of groups.length > 0 ? links : []) {
-      if (!seen.has(path)) groups.at(-1).links.push({ path, text: capitalized(text) });
+      if (!seen.has(path)) groups.at(-1).links.push({ path, text });
       seen.add(path);
     }
   }
@@ -86,7 +84,7 @@ export function layout({ page, content, outlines, edition }) {
 <body>
 <header>
 <a class="home" href="${to('index.html')}"><img src="${to('icon.svg')}" alt="" width="26" height="26">Holdfast</a>
-<input type="search" aria-label="Search the manual" placeholder="Search words or a code" autocomplete="off" autocapitalize="off" spellcheck="false">
+<input type="search" aria-label="Search the manual" placeholder="Search" autocomplete="off" autocapitalize="off" spellcheck="false">
 <a class="jump" href="#site-contents">Contents</a>
 </header>
 <main>

@@ -123,8 +123,9 @@ describe('packages of the machine', () => {
 });
 
 test('the tools import nothing that is not there before npm ci', () => {
+  // These run only after the packages have been installed.
   const tools = sources(['tools'], ['.mjs']).filter(
-    ({ path }) => !/^tools\/(docs|manuals|promises|template-history)/.test(path),
+    ({ path }) => !/^tools\/(docs|manuals|manual\/|promises|template-history)/.test(path),
   );
   assert.ok(tools.length > 5);
   for (const { path, text } of tools) {
@@ -134,4 +135,28 @@ test('the tools import nothing that is not there before npm ci', () => {
       if (name !== undefined) assert.match(name, /^(node:|\.\/)/, `${path}:${line}`);
     }
   }
+});
+
+describe('the progress of a build', () => {
+  /** Runs make with a rule that announces 4,000 files as node-gyp does, and then runs `last`. */
+  function make(last: string) {
+    const rule = `--eval=all: ; @${"echo '  CXX(target) a.o';".repeat(4000)} ${last}`;
+    const text = `
+      import { makeWithProgress } from '${root}tools/lib/progress.mjs';
+      import { runMain } from '${root}tools/lib/step.mjs';
+      await runMain(() => makeWithProgress('engines', ['make', '-f/dev/null', ${JSON.stringify(rule)}]));`;
+    return spawnSync(process.execPath, ['--input-type=module'], { encoding: 'utf8', input: text });
+  }
+
+  test('the files are counted beforehand, and warnings are not shown', () => {
+    const { stdout, stderr, status } = make('echo noise >&2');
+    assert.match(stdout, /^holdfast: engines: 4000 files, which take \d+ to \d+ s\n[^]*done in/);
+    assert.deepEqual([stderr, status], ['', 0]);
+  });
+
+  test("a failure shows the compiler's words, without the list of files", () => {
+    const { stderr, status } = make('echo wrong type >&2; false');
+    assert.match(stderr, /^wrong type\n.*\nholdfast: engines failed \(exit code 2\)\n$/);
+    assert.equal(status, 1);
+  });
 });
