@@ -7,6 +7,7 @@ import { CommanderError } from 'commander';
 import { ManyErrors } from '../cluster/modules/all-or-none.ts';
 import { type ErrorRecord, HoldfastError, stackOf } from '../errors.ts';
 import type { ModuleState } from '../contract/agent.ts';
+import { manualEntry } from '../system/manual.ts';
 import type { Io } from './io.ts';
 
 export const exitCodes = {
@@ -115,6 +116,9 @@ export function reportError(io: Io, error: unknown, json: boolean): void {
     return;
   }
   io.err(json ? `${JSON.stringify(jsonOf(error))}\n` : recordsOf(error).map(errorLines).join(''));
+  const last = recordsOf(error).at(-1);
+  // Scripts read what they have always read.
+  if (io.tty && !json && last !== undefined) io.err(`manual: ${manualEntry(last.code)}\n`);
 }
 
 /** @deprecated Import from ../cluster/modules/all-or-none.ts. */

@@ -32,7 +32,7 @@ const isGap = anyOf(
 
 /** What every plan does, and what needs no decision. */
 const isRoutine = anyOf(
-  /^Disable .*, so that only the module starts/,
+  /^Disable .*, so that only the module starts the application/,
   /^Rehearse a takeover/,
   /^From the restart on, Holdfast observes/,
 );

@@ -441,7 +441,7 @@ function copyRows({ state, readiness, replica, pair }: ModuleStatus): readonly R
 }
 
 /** Names the checks that do not pass, and counts the others. */
-function checkRows({ resources, state: own, maintenance }: ModuleStatus): readonly Row[] {
+function checkRows({ resources, state: own, protection }: ModuleStatus): readonly Row[] {
   const named = (state: string): string[] =>
     Object.keys(resources).filter((name) => resources[name] === state);
   const [down, open, up] = [named('down'), [...named('init'), ...named('unknown')], named('up')];
@@ -451,8 +451,8 @@ function checkRows({ resources, state: own, maintenance }: ModuleStatus): readon
     ...(open.length > 0 && !['SECOND', 'STOP'].includes(own)
       ? [`no result: ${open.join(', ')}`]
       : []),
-    // During a maintenance, a mirror's health gate counts as passing whatever happens.
-    ...(up.length > 0 && !maintenance ? [`${up.length} passing`] : []),
+    // After a restart by hand, the health gate counts as up until the limit of a start has passed.
+    ...(up.length > 0 && protection?.verdict !== 'down' ? [`${up.length} passing`] : []),
   ];
   return texts.length === 0 ? [] : [['checks', texts.join('; ')]];
 }

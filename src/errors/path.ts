@@ -4,7 +4,7 @@ const trace = '`holdfast trace {addr}` shows where the packets go.';
 export const pathErrors = {
   'HF-PATH-001': {
     sentence: '{observer} cannot connect to port {port} of {addr} on {node}: {reason}',
-    hint: `Check that the application listens at that address, and that the firewalls admit {observer}, or name another server in <probe observer>. ${trace} If clients do not use this port, name theirs in <probe ports>; after closing it on purpose, run \`holdfast config {module} -H '*'\`.`,
+    hint: `Check that the application listens at that address, and that the firewalls admit {observer}, or name another server in <probe observer>. ${trace} If the application has moved to another port, run \`holdfast protect {module} --port PORT\`. If clients do not use this port, name theirs in <probe ports>; after closing it on purpose, run \`holdfast config {module} -H '*'\`.`,
   },
   'HF-PATH-002': {
     sentence: 'a request from {observer} to port {port} of {addr} fails on {node}: {reason}',

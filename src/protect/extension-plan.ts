@@ -328,6 +328,7 @@ export async function planExtension(team: Team, again: Repetition): Promise<Plan
   const dirs = app.directories.map(({ path }) => path);
   const replacesJobs =
     !order.ignore?.length &&
+    again.newPort === null &&
     (agent.protection?.risks(module).risks ?? []).some(({ reason }) =>
       unequalJobs.includes(reason.code),
     );

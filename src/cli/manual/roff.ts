@@ -60,7 +60,9 @@ export function seeAlso(pages: readonly string[]): string {
   return [
     section('SEE ALSO'),
     references.join(', '),
-    paragraph('The whole manual is in `/usr/share/doc/holdfast`, or in `docs` of the source.'),
+    paragraph(
+      'The whole manual is at `/usr/share/doc/holdfast/html/index.html`, or in `docs` of the source.',
+    ),
   ].join('\n');
 }
 

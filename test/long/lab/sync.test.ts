@@ -197,7 +197,7 @@ describe('sync', { skip: lacksForSystemd('postgresql', 'nginx', 'busybox-static'
       sed -i '1a cat ${key} /etc/hosts.allow' /usr/local/bin/club
       chown -R club /etc/club; echo 'cat /etc/later /etc/club.p*' >/etc/club/main`,
     );
-    assert.match(await protect('club --dir /srv/club', 6), /Keep \S+privkey1.pem equal/);
+    assert.match(await protect('club --dir /srv/club --detail', 6), /Keep \S+privkey1.pem equal/);
     await sh(
       s1,
       `runuser -u club -- ln -s /etc/private /etc/club/link; ${renew(2)}; echo 2 >/etc/club.pem`,

@@ -52,6 +52,17 @@ describe('protect --port', { skip: lacksForSystemd('busybox-static') }, () => {
     assert.match(await said(s1, 'status shop'), /runs on +s2\n[^]*last change +s1 handed/);
   });
 
+  test('a port that was changed without a maintenance is followed too', async () => {
+    const { standby: s2 } = world;
+    await moveUnit(s2, 'shop', 8021);
+    await world.until(async () => assert.match(await said(s2, 'status shop'), /^shop is down/));
+    assert.doesNotMatch(await said(s2, 'status shop'), /passing/);
+    await sh(s2, 'holdfast protect shop --port 8021');
+    await sh(s2, 'holdfast sync shop');
+    await world.untilProtected('shop');
+    await world.untilServed('10.50.1.1:8021/w', 'moved');
+  });
+
   test('a farm balances the new port once all its members listen there', async () => {
     const { primary: s1, standby: s2, witness } = world;
     await sh(witness, `for one in ${clientAddresses}; do ip addr add $one/16 dev eth0; done`);

@@ -56,3 +56,10 @@ test('a secret is removed under both names', async () => {
     assert.deepEqual(calls, [{ method: 'PUT', path: '/alerts/secret', json }]);
   }
 });
+
+test('only at a terminal, an error leads to its entry in the manual', async () => {
+  const said = async (tty: boolean, ...more: string[]) =>
+    (await cli(new FakeNode('n1'), ['status', 'nope', ...more], { tty })).err;
+  assert.match(await said(true), /\nmanual: file:\S+\/reference\/errors\.html#hf-module-002\n$/);
+  assert.doesNotMatch((await said(false)) + (await said(true, '--json')), /manual:/);
+});
