@@ -255,6 +255,7 @@ async function main(): Promise<void> {
     peerTable,
     channel,
     alerts,
+    explainAlerts: (status) => sender.explain(status),
     sendAlerts: (limitMs) => sender.drain(limitMs),
     journal,
     logger,

@@ -28,7 +28,7 @@ export function alertReference(note) {
     note,
     '# Alerts and notices',
     '',
-    'This is everything that Holdfast [tells people](../operate/alerts.md). An alert begins and ends, and both messages carry its key. A notice has no end.',
+    'This is everything that Holdfast [reports](../operate/alerts.md). An alert begins and ends, and both messages carry its key. A notice has no end.',
     'The message itself says more than the column "meaning": it has the names, the figures and the cause. In a key, SERVER is the server that reports it, and',
     'PEER is another one. A key that begins with PEER or with `cluster` is seen by several servers, and sent by one of them.',
     '',

@@ -30,6 +30,8 @@ export interface NodeParts {
   readonly alerts: Alerts;
   /** Resolves when the messages that are due have been delivered, or after this time. */
   readonly sendAlerts: (limitMs: number) => Promise<void>;
+  /** Folds the alerts of the cluster into incidents. */
+  readonly explainAlerts?: (status: NodeStatus) => NodeStatus;
   readonly journal: Journal;
   readonly logger: Logger;
   /**

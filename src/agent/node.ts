@@ -220,7 +220,7 @@ export class HostNode implements Agent {
     const modules = [...this.#table.keys()]
       .sort()
       .map((name) => this.#offers.added(this.protection.added(this.#lifecycle.status(name))));
-    return {
+    const status = {
       node: this.node,
       id: this.#context.me,
       version,
@@ -233,6 +233,7 @@ export class HostNode implements Agent {
       alertChannels: this.cluster().config.alerts?.channels.map(({ name }) => name) ?? [],
       ...(this.release.last === null ? {} : { release: this.release.last }),
     };
+    return this.#context.explainAlerts?.(status) ?? status;
   }
 
   async command(module: string, verb: ModuleVerb): Promise<ModuleStatus> {

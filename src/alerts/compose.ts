@@ -1,15 +1,25 @@
 /**
  * Decides which messages are due: hold-down, calm, flapping, repeats, silences, which of several servers speaks, and
- * one message for all that follows from a lost server. It has no clock and does no I/O.
+ * one message for all that follows from one fault. It has no clock and does no I/O.
  */
 import { isAlert } from '../messages/alert-ids.ts';
 import type { AlertsConfig } from '../config/alerts-model.ts';
 import { duration } from '../config/values.ts';
 import { kindOf } from './catalogue.ts';
+import {
+  cableFaults,
+  Causes,
+  isAmong,
+  lostServers,
+  mayFollow,
+  reporterOf,
+  togetherMs,
+} from './causes.ts';
 import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
+import { type Impact, leaderOf, wordsOf } from './incidents.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
 import type { Message } from './message.ts';
-import { channelsFor, severities } from './routes.ts';
+import { channelsFor, isForPeople, severities } from './routes.ts';
 import type { Reason, MessageKind } from '../contract/alert-delivery.ts';
 
 /** Another server, with what it said last. */
@@ -35,6 +45,11 @@ export interface Situation {
   textOf(id: string): string | null;
   readonly isSilenced: (fact: Pick<Fact, 'key' | 'code'>) => boolean;
   newId(): string;
+  /** The orders and the evacuation of this server. */
+  readonly work?: Pick<Word, 'planned' | 'evacuated'>;
+  readonly impactOf?: (facts: readonly Fact[]) => Impact;
+  /** Returns false until an alert that rests on a stored finding has been checked again. */
+  readonly isConfirmed?: (fact: Fact) => boolean;
 }
 
 const shortHoldMs = 2000;
@@ -43,6 +58,8 @@ const sharedHoldMs = 1000;
 /** How long a server waits for the one that should send, and a message about a lost server for a takeover. */
 export const patienceMs = 30_000;
 const flapRepeatMs = 3600_000;
+/** What follows from an evacuation is reported after this time, because somebody may have forgotten to undo it. */
+const evacuationMs = 3600_000;
 const storyMax = 20;
 /** A word names at most so many alerts that have been sent. */
 export const sentMax = 80;
@@ -56,6 +73,7 @@ export class Composer {
   readonly #now: Situation;
   /** The other servers that can speak for themselves. */
   readonly #present: readonly Other[];
+  #causes: Causes | null = null;
 
   constructor(ledger: Ledger, now: Situation) {
     this.#ledger = ledger;
@@ -70,8 +88,9 @@ export class Composer {
     for (const one of this.#ledger.tracked.values()) {
       const isUnheard = one.sent?.to.every((name) => !this.#hasChannel(name)) === true;
       if (isUnheard && one.ids.length > 0) this.#ledger.unsend(one);
-      const begin = one.sent === null ? this.#begin(one) : null;
+      const begin = one.sent === null ? this.#begin(one) : this.#release(one, one.sent);
       if (begin !== null) yield begin;
+      if (one.sent !== null) this.#collect(one, one.sent);
       const next = one.sent === null ? null : this.#next(one, one.sent);
       if (next !== null) yield next;
     }
@@ -79,8 +98,37 @@ export class Composer {
       const fate = this.#fateOf(fact);
       const envelope = fate === 'send' ? this.#wrap('notice', fact, [fact], null) : null;
       if (envelope !== null && envelope.to.length > 0) yield envelope;
-      else if (fate !== 'wait') this.#ledger.drop(fact);
+      else if (envelope?.withheld?.length ? this.#isRecorded(fact) : fate !== 'wait')
+        this.#ledger.drop(fact);
     }
+  }
+
+  /** Returns the open alerts and the waiting notices of this server. */
+  open(): readonly Fact[] {
+    const lasting = [...this.#ledger.tracked.values()].filter(({ ids }) => ids.length > 0);
+    return [...lasting.flatMap((one) => this.#current(one) ?? []), ...this.#ledger.notices];
+  }
+
+  /** Returns how the open alerts of the cluster follow from each other, without those of planned work. */
+  faults(): Causes {
+    const all = [...this.open(), ...this.#present.flatMap(({ word }) => word.open ?? [])];
+    const isFault = (fact: Fact): boolean =>
+      kindOf(fact.id).isNotice !== true && !this.#isPlanned(fact);
+    return new Causes(all.filter(isFault));
+  }
+
+  /** Returns true if the others have reported this server as lost while a fault of its own cable cut it off. */
+  wasReported({ key, sinceWallMs }: Message): boolean {
+    const one = this.#ledger.tracked.get(key);
+    if (one === undefined || one.ids.length > 0) return false;
+    if (!isAmong(one.fact, [...cableFaults, ...lostServers])) return false;
+    return this.#present.some(({ word }) =>
+      storyKeys(this.#now.sender.node).some(
+        (story) =>
+          hasDelivered(word, story) &&
+          Math.abs((sentIn(word, story)?.fact.sinceWallMs ?? 0) - sinceWallMs) <= togetherMs,
+      ),
+    );
   }
 
   /** Returns what this server would add to a message about a lost one. */
@@ -94,11 +142,15 @@ export class Composer {
 
   /** Returns why an alert is not sent, or null if only time has to pass. */
   excuse({ fact }: Tracked): Exclude<Reason, 'hold-down'> | null {
+    if (this.#isExcused(fact)) return 'planned';
     if (this.#isSilenced(fact)) return 'silenced';
     if (this.#isPart(fact)) return 'part of another';
     if (this.#present.some(({ word }) => hasDelivered(word, fact.key))) return 'another server';
-    const facts = [fact, ...this.#partsOf(fact)];
-    return channelsFor(this.#now.config, facts).length === 0 ? 'no route' : null;
+    const routed = channelsFor(this.#now.config, [fact, ...this.#partsOf(fact)]);
+    if (routed.length === 0) return 'no route';
+    const withheld = this.#withheld(fact);
+    if (routed.some((name) => !withheld.includes(name))) return null;
+    return this.#isPlanned(fact) ? 'planned' : 'part of another';
   }
 
   /**
@@ -132,8 +184,9 @@ export class Composer {
         if (own?.sent) continue;
         // This server sends a begin of its own for what it sees, and has relayed the others.
         if (!hasDelivered(word, key) && own !== undefined && own.ids.length > 0) continue;
-        const { to, covers } = sent;
-        yield { ...this.#wrap('repeat', sent.fact, [], sent), to, covers, origin: 'inherited' };
+        const { to, covers, withheld, told } = sent;
+        const repeat = this.#wrap('repeat', sent.fact, [], sent);
+        yield { ...repeat, to, covers, withheld, told, origin: 'inherited' };
       }
     }
   }
@@ -144,12 +197,115 @@ export class Composer {
     const fact = isOver ? one.fact : this.#current(one);
     if (fact === null || (isOver && one.isSettled)) return null;
     const lastedMs = (isOver ? one.endedWallMs : wallMs) - fact.sinceWallMs;
-    if (lastedMs >= this.#waitMs(fact, isOver) && this.excuse(one) === null) {
+    const isDue = lastedMs >= this.#waitMs(fact, isOver) && this.excuse(one) === null;
+    // A finding that has ended may have been untrue for a while already.
+    if (isDue && (isOver ? !isAlert(fact.id, 'risk') : this.#isConfirmed(fact))) {
       const kind = this.#isFlapping(one) ? 'flapping' : 'begin';
       return this.#wrap(kind, fact, this.#partsOf(fact), null);
     }
     if (isOver) this.#ledger.settle(one);
     return null;
+  }
+
+  #isConfirmed(fact: Fact): boolean {
+    return this.#now.isConfirmed?.(fact) ?? true;
+  }
+
+  /** Tells people of an alert that has outlasted its cause, or that its cause no longer speaks for. */
+  #release(one: Tracked, sent: Sent): Envelope | null {
+    const fact = one.ids.length > 0 && sent.withheld?.length ? this.#current(one) : null;
+    if (fact === null || this.#isSilenced(fact)) return null;
+    const withheld = this.#withheld(fact);
+    const to = sent.withheld?.filter((name) => !withheld.includes(name) && this.#hasChannel(name));
+    if (!to?.length || !this.#isConfirmed(fact)) return null;
+    return { ...this.#wrap('begin', fact, this.#partsOf(fact), sent), to };
+  }
+
+  /** Notes the consequences that its message has not named, so that none is lost. */
+  #collect(one: Tracked, { fact, told }: Sent): void {
+    // A server that returns may say why it was silent.
+    const reasons = this.#present
+      .flatMap(({ word }) => word.sent.map((sent) => sent.fact))
+      .filter((own) => storyKeys(reporterOf(own)).includes(fact.key) && isAmong(own, cableFaults))
+      .filter((own) => Math.abs(own.sinceWallMs - fact.sinceWallMs) <= togetherMs);
+    for (const late of [...reasons, ...this.#all.consequencesOf(fact).filter(this.#isNews)]) {
+      if (told?.keys.includes(late.key) !== true) this.#ledger.addLater(one, late);
+    }
+  }
+
+  /** An alert within its hold-down may be over in a moment, as in every change of roles. */
+  readonly #isNews = (fact: Fact): boolean => {
+    const { isNotice, follows } = kindOf(fact.id);
+    if (this.#isSilenced(fact) || (follows === 'muted' && isNotice !== true)) return false;
+    return isNotice === true || this.#now.wallMs - fact.sinceWallMs >= shortHoldMs;
+  };
+
+  /** An alert goes on explaining others until its end has been sent. */
+  get #all(): Causes {
+    const unended = (word: Word) => (word.open ? word.sent.map(({ fact }) => fact) : []);
+    return (this.#causes ??= new Causes([
+      ...this.open(),
+      ...[...this.#ledger.tracked.values()].flatMap(
+        ({ sent, ids, isSettled, fact }) => sent?.fact ?? (ids.length === 0 && !isSettled ? fact : []),
+      ),
+      ...this.#present.flatMap(({ word }) => [...(word.open ?? []), ...unended(word)]),
+    ]));
+  }
+
+  #sentAnywhere({ key }: Fact): Sent | undefined {
+    const own = this.#ledger.tracked.get(key)?.sent;
+    return own ?? this.#present.flatMap(({ word }) => (word.open && sentIn(word, key)) ?? [])[0];
+  }
+
+  /** Returns the channels for people that do not get a message of its own about a fact now. */
+  #withheld(fact: Fact): readonly string[] {
+    const people = this.#now.config.channels.filter(isForPeople).map(({ name }) => name);
+    if (people.length === 0 || this.#isPlanned(fact)) return people;
+    const { isNotice, follows } = kindOf(fact.id);
+    const waitedMs = this.#now.wallMs - fact.sinceWallMs - (isNotice ? 0 : this.#holdMs(fact));
+    const cause = this.#all.rootOf(fact);
+    if (cause === null) {
+      // Its cause may still be on the way from another server.
+      const isEarly = isNotice === true && waitedMs >= 0 && waitedMs < shortHoldMs;
+      return isEarly && mayFollow(fact) ? people : [];
+    }
+    const sent = this.#sentAnywhere(cause);
+    if (sent === undefined) return waitedMs < patienceMs && !this.#isSilenced(cause) ? people : [];
+    const { keys = [], down = [] } = sent.told ?? {};
+    const isDown = this.#now.impactOf?.([fact]).down.some((name) => !down.includes(name));
+    const isWorse = rankOf(fact) > rankOf(sent.fact) || follows === 'leads' || isDown === true;
+    // Whatever makes an incident worse than its message has said is news.
+    if (isWorse && !keys.includes(fact.key)) return [];
+    return people.filter((name) => sent.to.includes(name));
+  }
+
+  /** Returns true if people need no message about a notice, and the server that ends its cause has had time to note it. */
+  #isRecorded(fact: Fact): boolean {
+    const cause = this.#all.rootOf(fact);
+    const isTold = cause === null ? this.#isPlanned(fact) : this.#sentAnywhere(cause) !== undefined;
+    return isTold && this.#now.wallMs - fact.sinceWallMs >= shortHoldMs;
+  }
+
+  /** Programs are still told that planned work takes place, but not of the alerts that it causes. */
+  #isExcused(fact: Fact): boolean {
+    return !kindOf(fact.id).isNotice && !isAlert(fact.id, 'maintenance') && this.#isPlanned(fact);
+  }
+
+  /** Returns true for what an order or an evacuation is expected to cause. */
+  #isPlanned(fact: Fact): boolean {
+    const { wallMs, work, others } = this.#now;
+    const evacuations = [work, ...others.map(({ word }) => word)].flatMap((one) =>
+      wallMs - fact.sinceWallMs < evacuationMs ? (one?.evacuated ?? []) : [],
+    );
+    if (isAlert(fact.id, 'maintenance')) return true;
+    if (isStory(fact)) return evacuations.some(({ node }) => storyKeys(node).includes(fact.key));
+    const isExpected =
+      isAlert(fact.id, 'alone', 'handover', 'restarted', 'resynced') ||
+      (isAlert(fact.id, 'risk') && fact.severity !== 'critical');
+    if (!isExpected || fact.module === null) return false;
+    const ordered = [work, ...this.#present.map(({ word }) => word)].map((one) => one?.planned);
+    const lists = [...ordered, ...evacuations.map(({ modules }) => modules)];
+    return lists.some((modules) => modules?.includes(fact.module ?? ''));
   }
 
   /** Returns the fact with its present sentence, or null if it is only known from a former agent. */
@@ -169,9 +325,23 @@ export class Composer {
 
   #waitMs(fact: Fact, isOver: boolean): number {
     const isBusy = this.#now.isBusy || this.#present.some(({ word }) => word.isBusy);
-    const awaitsTakeover = isBusy && !isOver && isStory(fact);
-    const holdMs = awaitsTakeover ? patienceMs : this.#holdMs(fact);
+    const awaitsOutcome = !isOver && (isStory(fact) ? isBusy : this.#isUnfolding(fact));
+    const holdMs = Math.max(awaitsOutcome ? patienceMs : 0, this.#holdMs(fact));
     return holdMs + (this.#isSecond(fact) ? patienceMs : 0);
+  }
+
+  /** Returns true while a mirror moves because of a fault, or a consequence has only just appeared. */
+  #isUnfolding(fact: Fact): boolean {
+    const { config, wallMs } = this.#now;
+    if (!config.channels.some(isForPeople) || kindOf(fact.id).hold === 'none') return false;
+    const all = this.#all.consequencesOf(fact);
+    const hasMoved = (module: string | null): boolean =>
+      all.some((one) => one.module === module && isAmong(one, ['takeover', 'handover', 'refused']));
+    return all.some((one) =>
+      isAlert(one.id, 'failed')
+        ? !hasMoved(one.module)
+        : !kindOf(one.id).isNotice && wallMs - one.sinceWallMs < shortHoldMs,
+    );
   }
 
   /** A silence of a whole server also covers what its absence means for the others, unless a service suffers. */
@@ -180,6 +350,7 @@ export class Composer {
     const isHarmless = follows === 'muted' || follows === 'expected' || isNotice === true;
     const isExpected = fact.cause !== null && isHarmless;
     const { isSilenced } = this.#now;
+    if (this.#isExcused(fact)) return true;
     return isSilenced(fact) || (isExpected && isSilenced({ key: `${fact.cause}/`, code: '' }));
   }
 
@@ -212,7 +383,8 @@ export class Composer {
     const calmMs = isUnsteady ? flapWindowMs : one.fact.id === 'test' ? 0 : config.calmMs;
     if (one.ids.length === 0 && wallMs - one.endedWallMs >= calmMs) {
       const end = this.#wrap('end', sent.fact, [], sent);
-      const story = [`It lasted ${duration(one.endedWallMs - sent.fact.sinceWallMs)}.`];
+      const lasted = `It lasted ${duration(one.endedWallMs - sent.fact.sinceWallMs)}.`;
+      const story = [lasted, ...linesOf(one.later ?? []).map((line) => `Meanwhile: ${line}`)];
       return { ...end, message: { ...end.message, story, hint: '', wallMs: one.endedWallMs } };
     }
     if (this.#isSilenced(one.fact)) return null;
@@ -250,16 +422,17 @@ export class Composer {
   }
 
   #partsOf(fact: Fact, withNotices = true): readonly Fact[] {
-    if (!isStory(fact)) return [];
-    const all = [...this.parts(), ...this.#present.flatMap(({ word }) => word.parts)];
-    return all.filter(
-      ({ id, cause }) =>
-        storyKeys(cause ?? '').includes(fact.key) && (withNotices || kindOf(id).isNotice !== true),
-    );
+    const all = isStory(fact) ? [this.parts(), ...this.#present.map(({ word }) => word.parts)] : [];
+    const parts = all.flat().filter((part) => isPartOf(fact, part));
+    const others = this.#all
+      .consequencesOf(fact)
+      .filter((one) => this.#isNews(one) && !parts.some(({ key }) => key === one.key));
+    return [...parts, ...others].filter(({ id }) => withNotices || kindOf(id).isNotice !== true);
   }
 
   #fateOf(fact: Fact): 'send' | 'wait' | 'drop' {
     if (this.#isSilenced(fact)) return 'drop';
+    if (fact.withheld !== undefined) return 'send';
     const ageMs = this.#now.wallMs - fact.sinceWallMs;
     const isMuted = kindOf(fact.id).follows === 'muted';
     const story = this.#storyOf(fact);
@@ -275,12 +448,15 @@ export class Composer {
   /** @param parts what the message tells in addition to the fact; for a notice, the notice itself */
   #wrap(kind: MessageKind, fact: Fact, parts: readonly Fact[], sent: Sent | null): Envelope {
     const { config, sender, wallMs } = this.#now;
-    const leads = parts.filter(({ id }) => kindOf(id).follows === 'leads');
-    // What still needs an operator comes before what went well.
-    const head = leads.toSorted((one, other) => urgencyOf(one) - urgencyOf(other))[0] ?? fact;
+    const head = leaderOf(fact, parts);
     // Every server of a farm reports the same event in its own words.
-    const distinct = new Map([fact, ...parts].map((one) => [one.id, one]));
-    const others = [...distinct.values()].filter(({ id }) => id !== head.id);
+    const distinct = new Map(parts.map((one) => [one.id, one]));
+    distinct.delete(fact.id);
+    // What still needs an operator comes before what went well.
+    const others = [...distinct.values()].toSorted((a, b) => urgencyOf(a) - urgencyOf(b));
+    const isPast = kind === 'notice' || kind === 'end' || fact.id === 'test';
+    const impact = isPast ? undefined : this.#now.impactOf?.([fact, ...parts]);
+    const [lead = fact] = others.filter(({ id }) => kindOf(id).follows === 'leads');
     const worst = Math.max(...[fact, ...parts].map(rankOf));
     const id = this.#now.newId();
     const message: Message = {
@@ -291,15 +467,21 @@ export class Composer {
       kind,
       code: fact.code,
       severity: severities[worst] ?? fact.severity,
-      module: (sent?.fact ?? head).module,
-      text: head.text.slice(0, sentenceChars),
+      module: (sent?.fact ?? lead).module,
+      text: wordsOf(fact).text.slice(0, sentenceChars),
+      impact: impact?.text,
+      cause: this.#all.rootOf(fact)?.key,
       story: linesOf(others),
-      hint: kindOf(head.id).isNotice === true ? fact.hint : head.hint,
+      hint: wordsOf(head).hint,
       sinceWallMs: (sent?.fact ?? fact).sinceWallMs,
       wallMs: kind === 'notice' ? fact.sinceWallMs : wallMs,
       isTest: fact.id === 'test',
     };
-    const routed = channelsFor(config, [fact, ...parts]);
+    const wanted = fact.withheld ?? channelsFor(config, [fact, ...parts]);
+    // Whoever has had its begin gets what follows, and whoever has not gets no end.
+    const held = (kind === 'end' ? sent?.withheld : this.#withheld(fact)) ?? [];
+    const withheld = wanted.filter((name) => held.includes(name) && !sent?.to.includes(name));
+    const routed = wanted.filter((name) => !withheld.includes(name));
     // Whoever has heard of an alert must hear of its end, whatever the routes say by now. A channel that is gone
     // may only have been renamed.
     const heard = kind === 'end' ? (sent?.to ?? []) : [];
@@ -308,14 +490,18 @@ export class Composer {
       ? heard
       : [...new Set([...heard.filter((name) => this.#hasChannel(name)), ...routed])];
     // What is muted is never sent beside the story, and a large farm has thousands of such parts.
-    const covers = parts.filter((one) => kindOf(one.id).follows !== 'muted').map(partName);
-    return { message, to, covers, origin: 'own' };
+    const covers = parts
+      .filter((one) => kindOf(one.id).follows !== 'muted' && (one === fact || isPartOf(fact, one)))
+      .map(partName);
+    const keys = [...new Set(parts.map(({ key }) => key))].slice(0, sentMax);
+    const told = isPast ? undefined : { keys, down: impact?.down ?? [] };
+    return { message, to, covers, withheld, told, origin: 'own' };
   }
 }
 
 /** Returns the lines of a story. If there are too many, those that need an operator stay, and the rest are counted. */
 function linesOf(facts: readonly Fact[]): string[] {
-  const line = ({ text }: Fact): string => text.slice(0, sentenceChars / 4);
+  const line = (fact: Fact): string => wordsOf(fact).text.slice(0, sentenceChars / 4);
   if (facts.length <= storyMax) return facts.map(line);
   const weight = ({ id }: Fact): number => {
     const { follows, isNotice } = kindOf(id);
@@ -330,9 +516,14 @@ const rankOf = ({ severity }: Fact): number => severities.indexOf(severity);
 
 /** Lower comes first. */
 function urgencyOf({ id }: Fact): number {
-  const { isNotice, number } = kindOf(id);
+  const { isNotice, number, follows } = kindOf(id);
+  if (follows !== 'leads') return 2000;
   return isNotice === true ? 1000 : number;
 }
+
+/** Returns true if a fact follows from the lost server that `story` is about. Programs get these as one message too. */
+const isPartOf = (story: Fact, { cause }: Fact): boolean =>
+  cause !== null && storyKeys(cause).includes(story.key);
 
 const isStory = ({ id }: Fact): boolean => isAlert(id, 'peerSilent', 'peerHung');
 

@@ -17,6 +17,8 @@ const message = z.object({
   node: z.string(),
   module: z.string().nullable(),
   text: z.string(),
+  impact: z.string().optional(),
+  cause: z.string().optional(),
   story: texts,
   hint: z.string(),
   sinceWallMs: z.number(),
@@ -37,8 +39,20 @@ export const Fact = z.object({
   sinceWallMs: z.number(),
   /** The server from whose loss this may follow, or null. */
   cause: z.string().nullable(),
+  /** The server that reports it. */
+  node: z.string().optional(),
+  /** For a notice that has been sent to some channels: the others. */
+  withheld: texts.optional(),
 });
 export type Fact = Readonly<z.infer<typeof Fact>>;
+
+/** What people have been told about an incident. */
+const Told = z.object({
+  /** The keys of its consequences. */
+  keys: texts,
+  /** The modules that were down. */
+  down: texts,
+});
 
 /** A message with the channels that it is for. It is a record of the journal. */
 export const Envelope = z.object({
@@ -46,6 +60,9 @@ export const Envelope = z.object({
   to: texts,
   /** The other alerts and notices that this message tells, by `partName`. */
   covers: texts,
+  /** The channels for people that do not get it, as long as another message speaks for it. */
+  withheld: texts.optional(),
+  told: Told.optional(),
   /**
    * `relayed`: this server sends it in the place of a lost one. `inherited`: a lost server has sent it, and it is
    * not sent again; this server sends what follows. `extra`: it changes nothing in what this server remembers.
@@ -60,6 +77,8 @@ export const Sent = z.object({
   beginId: z.string(),
   to: texts,
   covers: texts,
+  withheld: texts.optional(),
+  told: Told.optional(),
   /** The time of the last message about it. */
   lastWallMs: z.number(),
   isFlapping: z.boolean(),
@@ -78,11 +97,17 @@ export const Tracked = z.object({
   /** The recent times that it lasted, each with its begin and its end. */
   past: z.array(z.tuple([z.number(), z.number()])),
   sent: Sent.nullable(),
+  /** The consequences that have come after its message. Its end names them. */
+  later: z.array(Fact).optional(),
 });
 export type Tracked = z.infer<typeof Tracked>;
 
 export const Memory = z.object({ tracked: z.array(Tracked), notices: z.array(Fact) });
 export type Memory = z.infer<typeof Memory>;
+
+/** From the last record of a server until it started its modules after a boot. */
+const Away = z.object({ fromWallMs: z.number(), untilWallMs: z.number() });
+export type Away = Readonly<z.infer<typeof Away>>;
 
 /** What a server tells the others, so that one of them sends what several see, and what a dead one would have sent. */
 export const Word = z.object({
@@ -99,6 +124,15 @@ export const Word = z.object({
   waiting: z.array(Envelope).readonly(),
   /** The ids of messages that it has delivered in the place of another server. */
   relayed: texts,
+  /** Its open alerts and waiting notices. An older server reports none, and nothing is folded beneath its alerts. */
+  open: z.array(Fact).readonly().optional(),
+  /** The modules on which it carries out an order, or has just done so. */
+  planned: texts.optional(),
+  /** Its name and its modules that an evacuation has stopped. */
+  evacuated: z.object({ node: z.string(), modules: texts }).optional(),
+  /** True while a fault of its network keeps it from delivering. */
+  isStranded: z.boolean().optional(),
+  away: Away.optional(),
 });
 export type Word = Readonly<z.infer<typeof Word>>;
 

@@ -8,6 +8,7 @@ import type { Envelope, Fact, Memory, Sent, Tracked } from './forms.ts';
 export const flapWindowMs = 10 * 60_000;
 const pastMax = 100;
 const noticesMax = 256;
+const laterMax = 40;
 
 /** Names one occurrence of an alert or a notice. */
 export const partName = ({ key, sinceWallMs }: Fact): string => `${key}@${sinceWallMs}`;
@@ -74,6 +75,14 @@ export class Ledger {
     this.dismissed += 1;
   }
 
+  /** Keeps a consequence for the message that will end its cause. */
+  addLater(one: Tracked, fact: Fact): void {
+    const { later = [] } = one;
+    if (later.length >= laterMax || later.some(({ key }) => key === fact.key)) return;
+    one.later = [...later, fact];
+    this.dismissed += 1;
+  }
+
   /** A notice will not be sent. */
   drop(fact: Fact): void {
     this.notices = this.notices.filter((other) => other !== fact);
@@ -87,10 +96,13 @@ export class Ledger {
   }
 
   /** A message has been written to the journal. */
-  wrote({ message, to, covers, origin }: Envelope): void {
+  wrote({ message, to, covers, withheld = [], told, origin }: Envelope): void {
     if (origin === 'relayed' || origin === 'extra') return;
     const { key, kind, code, severity, module, text, hint, sinceWallMs, wallMs } = message;
-    this.notices = this.notices.filter((one) => !covers.includes(partName(one)));
+    this.notices = this.notices.flatMap((one) => {
+      if (!covers.includes(partName(one))) return one;
+      return kind === 'notice' && withheld.length > 0 ? { ...one, withheld } : [];
+    });
     if (kind === 'notice') return;
     // Only an alert that was taken over from another server is not known here.
     const one = this.#track({
@@ -108,6 +120,7 @@ export class Ledger {
     if (origin === 'inherited') one.endedWallMs = wallMs;
     if (kind === 'end') {
       one.sent = null;
+      one.later = [];
       one.isSettled = true;
       return;
     }
@@ -116,6 +129,8 @@ export class Ledger {
       beginId: message.beginId,
       to: [...new Set([...(before?.to ?? []), ...to])],
       covers: before?.covers ?? covers,
+      withheld,
+      told: before?.told ?? told,
       lastWallMs: wallMs,
       isFlapping: kind === 'flapping',
     };

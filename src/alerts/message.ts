@@ -24,6 +24,10 @@ export interface Message {
   readonly module: string | null;
   /** One sentence. An end repeats that of its begin. It may contain anything that users or programs have written. */
   readonly text: string;
+  /** What clients notice, if the verdicts of the modules show that. */
+  readonly impact?: string | undefined;
+  /** The key of the alert from which this one follows, if that is known. */
+  readonly cause?: string | undefined;
   /** What else belongs to the same event, one sentence each. */
   readonly story: readonly string[];
   /** What to do next. */

@@ -132,10 +132,11 @@ export class Outbox {
   }
 
   /** Takes back messages that need not be sent from here any more. */
-  withdraw(isMeant: (envelope: Envelope) => boolean): void {
-    for (const line of this.#lines.values()) {
-      line.entries = line.entries.filter(({ envelope }) => !isMeant(envelope));
-      if (line.entries.length === 0) line.wake?.();
+  withdraw(isMeant: (envelope: Envelope, channel: string) => boolean): void {
+    for (const [name, line] of this.#lines) {
+      const { length } = line.entries;
+      line.entries = line.entries.filter(({ envelope }) => !isMeant(envelope, name));
+      if (length > 0 && line.entries.length === 0) line.wake?.();
     }
   }
 

@@ -1,4 +1,4 @@
-/** Sends the messages that a lost server had written but not delivered. */
+/** Sends the messages that a lost or stranded server has written but not delivered. */
 import type { Other } from './compose.ts';
 import type { Envelope } from './forms.ts';
 import type { Message } from './message.ts';
@@ -15,24 +15,26 @@ interface Taken {
 /** Enough for all that 63 lost servers have said. */
 const takenMax = 63 * 40;
 
+export const isAway = ({ isLost, word }: Other): boolean => isLost || word.isStranded === true;
+
 export class Relay {
   /** By the id of the message. */
   readonly #taken = new Map<string, Taken>();
 
   /**
-   * Returns the messages that this server has to take over now. That falls to the lowest number that is left.
+   * Returns the messages that this server has to take over now. That falls to the lowest number that can deliver.
    * @param isOwn returns true for the key of a shared alert about which this server speaks for itself
    */
   take(me: number, others: readonly Other[], isOwn: (key: string) => boolean): readonly Envelope[] {
-    if (others.some(({ id, isLost }) => !isLost && id < me)) return [];
+    if (others.some((other) => !isAway(other) && other.id < me)) return [];
     const fresh: Envelope[] = [];
-    for (const { id: from, word } of others.filter(({ isLost }) => isLost)) {
+    for (const { id: from, word, isLost } of others.filter(isAway)) {
       for (const waiting of word.waiting) {
         const { id, key } = waiting.message;
         if (this.#taken.has(id)) continue;
         const envelope: Envelope = { ...waiting, origin: 'relayed' };
         this.#taken.set(id, { from, envelope, lacking: new Set(waiting.to), isReturned: false });
-        if (!isOwn(key)) fresh.push(envelope);
+        if (!isLost || !isOwn(key)) fresh.push(envelope);
       }
     }
     for (const id of [...this.#taken.keys()].slice(0, -takenMax)) this.#taken.delete(id);
@@ -64,6 +66,8 @@ export class Relay {
     const last = new Map<string, Envelope>();
     for (const one of own) {
       one.isReturned = true;
+      // It is taken again if its server cannot deliver it after all, so that no later message overtakes it.
+      if (one.lacking.size > 0) this.#taken.delete(one.envelope.message.id);
       const to = one.envelope.to.filter((channel) => !one.lacking.has(channel));
       if (to.length > 0) last.set(one.envelope.message.key, { ...one.envelope, to });
     }

@@ -1,6 +1,6 @@
 /** Decides which channels get a message, and which alerts a silence covers. */
 import { alertId, isAlert } from '../messages/alert-ids.ts';
-import type { AlertsConfig } from '../config/alerts-model.ts';
+import type { AlertsConfig, ChannelConfig } from '../config/alerts-model.ts';
 import { codeOf } from './catalogue.ts';
 import type { Fact } from './forms.ts';
 import { kinds } from '../messages/alert-kinds.ts';
@@ -9,6 +9,11 @@ import type { Severity } from './message.ts';
 export const severities: readonly Severity[] = ['info', 'warning', 'critical'];
 
 export const failingAlert = (channel: string): string => alertId('channelFailing', { channel });
+
+/** People get one message for an incident. The other channels lead to programs, which get its alerts one by one. */
+export const isForPeople = (channel: ChannelConfig): boolean =>
+  channel.kind === 'mail' ||
+  (channel.kind === 'webhook' && ['slack', 'teams', 'pagerduty'].includes(channel.format));
 
 /** Returns the channels that want at least one of these facts. */
 export function channelsFor({ channels, routes }: AlertsConfig, facts: readonly Fact[]): string[] {

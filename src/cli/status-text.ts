@@ -14,9 +14,11 @@ import type {
   ReplicaStatus,
   VolumeStatus,
 } from '../contract/agent.ts';
+import type { Incident } from '../contract/incident.ts';
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import type { RoleChange } from '../core/history/role-change.ts';
+import { concerns, incidentText } from './alert-text.ts';
 import { bytesText } from '../config/values.ts';
 import { backupFacts, backupWorkText } from '../contract/backup-facts.ts';
 import {
@@ -156,6 +158,8 @@ function alertText(alert: Alert, nowMs: number): string {
   return `  ${alert.severity}, for ${age}: ${alert.message}\n`;
 }
 
+const plannedText = ({ planned, message }: Alert): string => (planned ? `  ${message}\n` : '');
+
 /** Lists the reasons why modules are not in their intended state, one per line. */
 function whyText(modules: readonly ModuleStatus[]): string {
   return modules
@@ -227,6 +231,7 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
   );
   return parts(
     head + releaseText(status.node, status.release),
+    ...(status.incidents ?? []).map((incident) => incidentText(incident, nowMs)),
     modules === '' ? 'no module is installed\n' : modules,
     status.modules.map(({ name, protection }) => verdictText(name, protection, color)).join(''),
     status.modules.map((module) => backupText(module, nowMs)).join(''),
@@ -234,7 +239,9 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     titled('why:', whyText(status.modules)),
     status.modules.map(updateText).join(''),
     peers,
-    titled('alerts:', status.alerts.map((alert) => alertText(alert, nowMs)).join('')),
+    status.incidents === undefined
+      ? titled('alerts:', status.alerts.map((alert) => alertText(alert, nowMs)).join(''))
+      : titled('planned:', status.alerts.map(plannedText).join('')),
   );
 }
 
@@ -488,6 +495,7 @@ export function moduleText(
   color: boolean,
   detail = false,
   lastChange: RoleChange | null = null,
+  incidents: readonly Incident[] = [],
 ): string {
   const { name, mode, protection, why } = module;
   const verdict = (detail ? risksText : remediesText)(name, protection, color);
@@ -497,8 +505,15 @@ export function moduleText(
     ...moduleRows(module, detail),
     ...(lastChange === null ? [] : [['last change', lastChange.text]]),
   ];
+  const [headline, ...risks] = (verdict || `${name} has no verdict yet\n`).split(/(?<=\n)/);
+  const reasons = [...risks, ...why.map((reason) => `  ${reason}\n`)].join('');
+  const causes = incidents
+    .filter((incident) => concerns(incident, name))
+    .map((incident) => incidentText(incident, Date.now()));
   return parts(
-    (verdict || `${name} has no verdict yet\n`) + why.map((reason) => `  ${reason}\n`).join(''),
+    ...(causes.length === 0
+      ? [`${headline}${reasons}`]
+      : [headline ?? '', ...causes, titled('risks:', reasons)]),
     table(['mode', mode], rows, color, '  '),
     backupText(module, Date.now(), true) + operationsText(module.operations) + updateText(module),
   );

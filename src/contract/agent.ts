@@ -4,6 +4,7 @@ import type { ClusterConfig } from '../config/model.ts';
 import type { ErrorRecord } from '../errors.ts';
 import type { BackupStatus } from './backup.ts';
 import type { FloatStatus } from './float.ts';
+import type { Incident } from './incident.ts';
 import type { Protection, ProtectionCommands } from './protection.ts';
 import type { ObservationCommands } from './observation.ts';
 import type { RunningOperation } from './running-operations.ts';
@@ -359,6 +360,10 @@ export interface Alert {
   readonly severity: 'warning' | 'critical';
   readonly message: string;
   readonly sinceWallMs: number;
+  /** The key of the incident that it is a consequence of, or null. Servers with older versions do not report it. */
+  readonly cause?: string | null;
+  /** Present if planned work explains it, so that it is in no incident. */
+  readonly planned?: true;
 }
 
 /** A server with its modules, its peers and its alerts. */
@@ -371,6 +376,8 @@ export interface NodeStatus {
   readonly modules: readonly ModuleStatus[];
   readonly peers: readonly PeerStatus[];
   readonly alerts: readonly Alert[];
+  /** The faults of the whole cluster, the gravest first. Servers with older versions do not report them. */
+  readonly incidents?: readonly Incident[];
   /** The channels to which alerts are sent. Servers with older versions do not report them. */
   readonly alertChannels?: readonly string[];
   /** What runs, and what is installed. Servers with older versions do not report it. */

@@ -315,6 +315,14 @@ const serverKinds = {
     hint: 'Switch {peer} on by hand, and repair its power switch.',
     follows: 'joins',
   },
+  outage: {
+    number: 150,
+    id: 'outage',
+    endangers: 'no',
+    meaning: 'All servers were down at once, so that nobody could be told at the time.',
+    hint: 'Find out what they share, such as their power, and check the applications.',
+    isNotice: true,
+  },
   test: {
     number: 199,
     id: 'test',

@@ -28,11 +28,13 @@ export class NotifierCommands implements AlertCommands {
   list(): AlertList {
     const { around, channels, config, outbox, settings } = this.#notifier;
     const { composer, book } = this.#notifier.now();
+    const faults = composer.faults();
     const alerts = this.#ports.alerts.list().map((alert): ListedAlert => {
       const { key, code, hint } = factOf({ ...alert, text: alert.message }, around);
       const one = book.ledger.holderOf(alert.id);
       const unsent = (one && composer.excuse(one)) ?? 'hold-down';
-      return { ...alert, key, code, hint, delivery: one?.sent ? 'sent' : unsent };
+      const cause = faults.rootOf({ key })?.key ?? null;
+      return { ...alert, key, code, hint, cause, delivery: one?.sent ? 'sent' : unsent };
     });
     return {
       alerts,

@@ -1,5 +1,7 @@
 /** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
 import { alertId, isAlert, type ModuleAlertName, parseAlertId } from '../../messages/alert-ids.ts';
+import type { Word } from '../../alerts/forms.ts';
+import type { RunningOperation } from '../../contract/running-operations.ts';
 import type { Severity } from '../../alerts/message.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
 import type { Alerts } from './active-alerts.ts';
@@ -30,6 +32,10 @@ const allRecords = 100_000;
 const newsMs = 10 * 60_000;
 /** A mirror also runs alone for a moment in every swap. */
 const aloneMs = 10_000;
+/** What an order causes on another server may be reported this long after its end. */
+const aftermathMs = 30_000;
+/** These operations do not touch a running application. */
+const unnoticed = ['rehearsal', 'backup', 'prune', 'backupRehearsal'];
 const moves = ['takeover', 'rebalanced', 'handover', 'restarted'] as const;
 const refusals = [
   'noFailover',
@@ -55,6 +61,8 @@ export class Noteworthy {
   readonly #aloneSince = new Map<string, number>();
   #modules: readonly ModuleStatus[] = [];
   #found: Notice[] = [];
+  /** Until when an order explains what happens to each module. */
+  readonly #plannedUntil = new Map<string, number>();
   /** True while this server takes over a mirror, or waits to see whether it has to. */
   isBusy = false;
 
@@ -67,6 +75,13 @@ export class Noteworthy {
     const fact = eventOf(record);
     if (module !== null && (kind === 'transition' || kind === 'view')) this.#unread?.add(module);
     if (module !== null && fact?.event === 'action') this.#onAction(module, fact);
+    // These orders may be over before the next look.
+    if (
+      module !== null &&
+      fact?.event === 'order' &&
+      /^(?:swap|restart|stopstart)\b/.test(fact.order)
+    )
+      this.#plannedUntil.set(module, performance.now() + aftermathMs);
     if (fact?.event !== 'alert') return;
     const { name, values } = parseAlertId(fact.id);
     if (name !== 'alone' || values.module === undefined) return;
@@ -80,8 +95,30 @@ export class Noteworthy {
     return status?.pair?.peer.node ?? status?.replica?.peer ?? null;
   }
 
+  /** Returns the planned work of this server, as the last look has found it. */
+  get work(): Pick<Word, 'planned' | 'evacuated'> {
+    const modules = this.#modules.filter(({ evacuated }) => evacuated).map(({ name }) => name);
+    return {
+      planned: [...this.#plannedUntil.keys()],
+      evacuated: modules.length > 0 ? { node: this.#ports.agent.node, modules } : undefined,
+    };
+  }
+
+  #notePlanned(operations: readonly RunningOperation[]): void {
+    const nowMs = performance.now();
+    for (const { modules } of operations.filter(({ kind }) => !unnoticed.includes(kind))) {
+      for (const name of modules ?? this.#modules.map((module) => module.name))
+        this.#plannedUntil.set(name, nowMs + aftermathMs);
+    }
+    for (const [name, untilMs] of this.#plannedUntil) {
+      if (untilMs < nowMs) this.#plannedUntil.delete(name);
+    }
+  }
+
   look(): void {
-    this.#modules = this.#ports.agent.status().modules;
+    const { modules, operations = [] } = this.#ports.agent.status();
+    this.#modules = modules;
+    this.#notePlanned(operations);
     const unread = (this.#unread ??= new Set(this.#modules.map(({ name }) => name)));
     for (const notice of this.#found.splice(0)) this.#ports.notice(notice);
     this.isBusy = false;

@@ -6,23 +6,27 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { alertId, isAlert } from '../../messages/alert-ids.ts';
 import { describe, kindOf } from '../../alerts/catalogue.ts';
-import { Composer, type Other, sentMax } from '../../alerts/compose.ts';
-import type { Envelope, Word } from '../../alerts/forms.ts';
+import { cableFaults, type Causes } from '../../alerts/causes.ts';
+import { Composer, type Other, sentMax, storyKeys } from '../../alerts/compose.ts';
+import type { Away, Envelope, Word } from '../../alerts/forms.ts';
+import { impactOf, incidentsOf } from '../../alerts/incidents.ts';
 import { asDeliveryError, type DeliveryError, type Message } from '../../alerts/message.ts';
 import { Outbox } from '../../alerts/outbox.ts';
-import { Relay } from '../../alerts/relay.ts';
-import { failingAlert, fits } from '../../alerts/routes.ts';
+import { isAway, Relay } from '../../alerts/relay.ts';
+import { failingAlert, fits, isForPeople } from '../../alerts/routes.ts';
 import type { AlertsConfig, ChannelConfig } from '../../config/alerts-model.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { type HoldfastError, stackOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from './active-alerts.ts';
-import type { Agent, PeerStatus } from '../../contract/agent.ts';
+import type { Agent, Alert, EventRecord, NodeStatus, PeerStatus } from '../../contract/agent.ts';
 import type { Journal } from '../history/journal.ts';
 import type { Logger } from '../../system/logger.ts';
 import { LedgerCheckpoint } from './ledger-checkpoint.ts';
 import { Channels } from './channels.ts';
+import { Confirmations } from './confirmations.ts';
+import { awayBefore, outageOf } from './outage.ts';
 import { type Notice, Noteworthy } from './derived-alerts.ts';
 import { changeEntry, messageEntry, noticeEntry, type Surroundings } from './records.ts';
 import type { SecretUser } from '../../system/secret.ts';
@@ -33,7 +37,7 @@ export interface NotifierPorts {
   readonly paths: Pick<Paths, 'state'>;
   readonly me: number;
   readonly clusterId: string;
-  readonly agent: Pick<Agent, 'node' | 'status' | 'events' | 'why' | 'cluster'>;
+  readonly agent: Pick<Agent, 'node' | 'status' | 'events' | 'why' | 'cluster' | 'protection'>;
   readonly alerts: Alerts;
   readonly journal: Journal;
   readonly logger: Pick<Logger, 'error'>;
@@ -58,6 +62,11 @@ export function openSettings(
 /** The modules are looked at this long after an event, when the agent has dealt with it. */
 const settleMs = 200;
 const tickMs = 250;
+/** The end of an order leaves no record, so planned work is looked at this often. */
+const plannedLookMs = 5000;
+/** After a cable is back, the servers need this long to tell each other what they have sent. */
+const reconnectMs = 5000;
+const allRecords = 100_000;
 /** How long a message waits for a disk that does not answer. It may be about that very disk. */
 const diskMs = 1000;
 /** After this many failures in a row, a channel is an alert itself. */
@@ -82,6 +91,14 @@ export class Notifier {
   readonly #noteworthy: Noteworthy;
   readonly #relay = new Relay();
   readonly #startedMs = performance.now();
+  readonly #confirmations: Confirmations;
+  /** The begins of this server that people need not get, because the others have reported it as lost. */
+  readonly #superseded = new Set<string>();
+  #faults: Causes | null = null;
+  #away: Away | undefined;
+  #isOutageOpen = false;
+  #relayedForMe = '';
+  #lookedMs = 0;
   #book: LedgerCheckpoint | null = null;
   #cluster: ClusterConfig | null = null;
   /** What each lost server had said last. It is back when it has said something newer. */
@@ -100,6 +117,7 @@ export class Notifier {
     const { agent, journal, words } = ports;
     this.#ports = ports;
     this.settings = settings;
+    this.#confirmations = new Confirmations(agent, () => this.#stepSoon());
     this.channels = new Channels(settings, ports.deliveries);
     this.#noteworthy = new Noteworthy({
       ...ports,
@@ -158,7 +176,8 @@ export class Notifier {
 
   /** Returns what decides about messages at this moment, with the ledger on which it works. */
   now(): { readonly composer: Composer; readonly book: LedgerCheckpoint } {
-    const { me, alerts } = this.#ports;
+    const { me, alerts, agent } = this.#ports;
+    let modules: NodeStatus['modules'] | undefined;
     const book = this.#book as LedgerCheckpoint;
     const silences = this.settings.inForce('silence');
     const composer = new Composer(book.ledger, {
@@ -168,8 +187,27 @@ export class Notifier {
       textOf: (id) => alerts.get(id)?.message ?? null,
       isSilenced: (fact) => silences.some(({ name }) => fits(name, fact)),
       newId: () => this.newId(),
+      work: this.#noteworthy.work,
+      impactOf: (facts) => impactOf(facts, (modules ??= agent.status().modules), agent.node),
+      isConfirmed: (fact) => this.#confirmations.has(fact),
     });
     return { composer, book };
+  }
+
+  /** Adds the incidents to a status, and the cause to each of its alerts. */
+  explain(status: NodeStatus): NodeStatus {
+    const faults = this.#currentFaults();
+    const alerts = status.alerts.map((alert): Alert => {
+      const described = describe(alert.id, this.around);
+      const cause = faults.rootOf(described)?.key ?? null;
+      return faults.has(described) ? { ...alert, cause } : { ...alert, cause, planned: true };
+    });
+    return { ...status, alerts, incidents: incidentsOf(faults, status.modules, status.node) };
+  }
+
+  /** The status is read often, so the causes are kept until a record or a step may have changed them. */
+  #currentFaults(): Causes {
+    return (this.#faults ??= this.now().composer.faults());
   }
 
   sender(): Pick<Message, 'cluster' | 'clusterId' | 'node' | 'link'> {
@@ -239,7 +277,9 @@ export class Notifier {
     const { ledger } = book;
     const { dismissed } = ledger;
     const others = this.#others();
-    const relayed = this.#relay.take(me, others, (key) => ledger.holds(key));
+    // A server that cannot deliver its own messages takes only those of lost ones.
+    const helped = this.#isStranded() ? others.map(asIfDelivering) : others;
+    const relayed = this.#relay.take(me, helped, (key) => ledger.holds(key));
     for (const envelope of relayed) journal.append(messageEntry(envelope));
     for (const other of others) this.#welcome(other, composer);
     let count = 0;
@@ -252,12 +292,64 @@ export class Notifier {
     this.#endStale(book);
     if (ledger.dismissed !== dismissed && this.#hasHadChannels) book.save();
     for (const channel of this.config.channels) this.#judge(channel);
+    this.#faults = null;
+    this.#dropNeedless(composer, others);
     this.outbox.pump();
     words.say(this.#word(composer, book));
   }
 
+  #isStranded(): boolean {
+    const { agent, alerts, words } = this.#ports;
+    const lost = storyKeys(agent.node);
+    return (
+      // What a server has written while it counted as lost is no longer urgent.
+      ![...words.heard.values()].some(({ sent }) =>
+        sent.some(({ fact }) => lost.includes(fact.key)),
+      ) &&
+      this.config.channels.some(({ name }) => this.outbox.state(name).failures > 0) &&
+      alerts.list().some(({ id }) => isAlert(id, ...cableFaults, 'lanDown'))
+    );
+  }
+
+  /** Takes back what the other servers have told people in the place of this one. */
+  #dropNeedless(composer: Composer, others: readonly Other[]): void {
+    const people = this.config.channels.filter(isForPeople).map(({ name }) => name);
+    this.outbox.withdraw(({ message, origin }, channel) => {
+      if (origin !== 'own' || !people.includes(channel)) return false;
+      if (message.kind === 'begin' && composer.wasReported(message))
+        this.#superseded.add(`${channel} ${message.beginId}`);
+      const name = `${channel} ${message.beginId}`;
+      return message.kind === 'end' ? this.#superseded.delete(name) : this.#superseded.has(name);
+    });
+    // The outbox leaves out what was relayed at its next attempt, which may be minutes away.
+    const relayed = others.flatMap(({ word }) => word.relayed.at(-1) ?? []).join();
+    if (relayed !== this.#relayedForMe) this.outbox.pump(true);
+    this.#relayedForMe = relayed;
+  }
+
+  #noteBoot(record: EventRecord, former: EventRecord | undefined): void {
+    if (this.#away !== undefined) return;
+    this.#away = awayBefore(record, former);
+    this.#isOutageOpen = this.#away !== undefined;
+  }
+
+  #tellOutage(away: Away): void {
+    const { agent, me, words } = this.#ports;
+    const others = this.#nodes()
+      .filter(({ id }) => id !== me)
+      .map(({ id }) => ({ id, isLost: this.#isLost(id), word: words.heard.get(id) }));
+    const { modules } = agent.status();
+    const text = outageOf({ wallMs: Date.now(), me, away, modules, others });
+    this.#isOutageOpen = text === undefined;
+    if (text) this.#notice({ id: alertId('outage'), severity: 'critical', text, cause: null });
+  }
+
   #start(): void {
     const { alerts, journal, words } = this.#ports;
+    const records = journal.query({ after: 0, limit: allRecords, module: null });
+    const former = records.findLast(({ seq }) => seq <= journal.formerSeq);
+    for (const record of records)
+      if (record.seq > journal.formerSeq) this.#noteBoot(record, former);
     const { ledger } = this.#book as LedgerCheckpoint;
     const backdate = (id: string): void =>
       alerts.backdate(id, ledger.holderOf(id)?.fact.sinceWallMs ?? Date.now());
@@ -274,8 +366,14 @@ export class Notifier {
     );
     journal.onEvent((record) => {
       if ('envelope' in record.data) return;
+      this.#faults = null;
       if (record.data['raised'] === true) backdate(String(record.data['id']));
       this.#noteworthy.onEvent(record);
+      this.#noteBoot(record, former);
+      // A channel may have failed for the same reason.
+      const hasEnded = record.data['raised'] === false;
+      if (hasEnded && isAlert(String(record.data['id']), ...cableFaults, 'lanDown'))
+        setTimeout(() => this.outbox.pump(true), reconnectMs).unref();
       this.#lookSoon();
       if (record.kind === 'alert' || record.kind === 'config') this.#stepSoon();
     });
@@ -287,14 +385,20 @@ export class Notifier {
       onWord: () => this.#stepSoon(),
     });
     this.#ticking = setInterval(() => {
-      if (ledger.tracked.size + ledger.notices.length > 0) this.step();
+      const isWatching = this.#isOutageOpen || this.#noteworthy.work.planned?.length;
+      if (isWatching && performance.now() - this.#lookedMs >= plannedLookMs) this.#look();
+      else if (ledger.tracked.size + ledger.notices.length > 0) this.step();
     }, tickMs).unref();
     this.#look();
   }
 
   #look(): void {
     this.#isLookDue = false;
-    this.#safely(() => this.#noteworthy.look());
+    this.#lookedMs = performance.now();
+    this.#safely(() => {
+      this.#noteworthy.look();
+      if (this.#isOutageOpen && this.#away !== undefined) this.#tellOutage(this.#away);
+    });
     this.step();
     // A refusal may turn into another without a record.
     if (this.#noteworthy.isBusy && !this.#isClosed) this.#lookSoon();
@@ -375,15 +479,15 @@ export class Notifier {
     }
   }
 
-  /** Leaves its messages to a server again that was lost. */
+  /** Leaves its messages to a server again that was lost or stranded. */
   #welcome(other: Other, composer: Composer): void {
     const last = this.#lastWords.get(other.id);
-    if (other.isLost) this.#lastWords.set(other.id, other.word);
-    if (other.isLost || last === undefined || last === other.word) return;
+    if (isAway(other)) this.#lastWords.set(other.id, other.word);
+    if (isAway(other) || last === undefined || last === other.word) return;
     this.#lastWords.delete(other.id);
     const { ids, ends } = this.#relay.giveBack(other, Date.now());
     this.outbox.withdraw(({ message, origin }) => origin === 'relayed' && ids.includes(message.id));
-    const forgotten = composer.forgotten(other.id, last, other.word);
+    const forgotten = last.isStranded ? [] : composer.forgotten(other.id, last, other.word);
     const all = new Map([...forgotten, ...ends].map((one) => [one.message.key, one]));
     for (const envelope of all.values()) this.#ports.journal.append(messageEntry(envelope));
   }
@@ -405,6 +509,10 @@ export class Notifier {
       parts: isHeard ? composer.parts().slice(0, 2 * wordMax) : [],
       waiting: this.outbox.waiting(wordMax),
       relayed: this.#relay.done(),
+      open: composer.open().slice(0, 2 * wordMax),
+      ...this.#noteworthy.work,
+      isStranded: this.#isStranded(),
+      away: this.#away,
     };
   }
 
@@ -474,3 +582,8 @@ export class Notifier {
     });
   }
 }
+
+const asIfDelivering = (other: Other): Other => ({
+  ...other,
+  word: { ...other.word, isStranded: false },
+});

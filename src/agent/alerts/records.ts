@@ -59,7 +59,7 @@ export function factOf(
   const { kind, key, code, hint, module, peer } = describe(id, around);
   const partner = peer ?? (module === null ? null : around.partnerOf(module));
   const cause = kind.follows === undefined ? null : partner;
-  return { id, key, code, severity, module, text, hint, sinceWallMs, cause };
+  return { id, key, code, severity, module, text, hint, sinceWallMs, cause, node: around.node };
 }
 
 /** Applies a record about an alert, a notice or a message to the ledger. */

@@ -1,5 +1,5 @@
 /** The delivery of alerts, from the start of the agent to its end. It begins to work when the modules are loaded. */
-import type { PeerChannel } from '../../contract/agent.ts';
+import type { NodeStatus, PeerChannel } from '../../contract/agent.ts';
 import { NotifierCommands } from './commands.ts';
 import type { AlertCommands } from '../../contract/alert-delivery.ts';
 import { Notifier, type NotifierPorts } from './notifier.ts';
@@ -28,6 +28,10 @@ export class AlertService {
     this.#late = late;
     this.#notifier = await Notifier.open(ports);
     return new NotifierCommands(this.#notifier, ports);
+  }
+
+  explain(status: NodeStatus): NodeStatus {
+    return this.#notifier?.explain(status) ?? status;
   }
 
   /** Resolves when the messages that are due have been delivered, or after this time. */

@@ -15,8 +15,7 @@ interface Paragraph {
 function paragraphOf(message: Message, bytesMax: number): Paragraph {
   const share = (part: number): number => Math.max(16, Math.floor(bytesMax * part));
   const all = explanationOf(message);
-  // The last line is the next step.
-  const lines = all.length > 6 ? [...all.slice(0, 4), '…', ...all.slice(-1)] : all;
+  const lines = all.length > 12 ? [...all.slice(0, 11), `… and ${all.length - 11} more`] : all;
   const facts = factsOf(message).map(([label, value]) => `${label}: ${value}`);
   return {
     headline: cut(headlineOf(message), share(0.25)),

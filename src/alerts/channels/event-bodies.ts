@@ -24,6 +24,8 @@ export function jsonBody(message: Message): object {
     node,
     module,
     text,
+    impact: message.impact ?? '',
+    cause: message.cause ?? null,
     story,
     hint,
     since: isoTime(message.sinceWallMs),
@@ -52,6 +54,8 @@ export function alertmanagerBody(message: Message, receiver: string): object {
     hint: message.hint,
     kind: message.kind,
     node: message.node,
+    ...(message.impact ? { impact: message.impact } : {}),
+    ...(message.cause ? { cause: message.cause } : {}),
   };
   const alert = {
     status,
@@ -80,7 +84,7 @@ export function alertmanagerBody(message: Message, receiver: string): object {
 export function pagerDutyBody(message: Message, routingKey: string): object {
   const event = { routing_key: routingKey, dedup_key: dedupKeyOf(message) };
   if (message.kind === 'end') return { ...event, event_action: 'resolve' };
-  const { text, story, hint, key, link } = message;
+  const { text, impact, story, hint, key, link } = message;
   return {
     ...event,
     event_action: 'trigger',
@@ -92,7 +96,7 @@ export function pagerDutyBody(message: Message, routingKey: string): object {
       ...(message.module === null ? {} : { component: message.module }),
       group: message.cluster,
       class: message.code,
-      custom_details: { text, story, hint, key, since: isoTime(message.sinceWallMs) },
+      custom_details: { text, impact, story, hint, key, since: isoTime(message.sinceWallMs) },
     },
     client: 'Holdfast',
     ...(link === null ? {} : { client_url: link }),

@@ -21,6 +21,8 @@ export function fieldsOf(message: Message): (readonly [string, string])[] {
     MODULE: message.module ?? '',
     SUMMARY: headlineOf(message),
     TEXT: message.text,
+    IMPACT: message.impact ?? '',
+    CAUSE: message.cause ?? '',
     STORY: message.story,
     HINT: message.hint,
     SINCE: isoTime(message.sinceWallMs),

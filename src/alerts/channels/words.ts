@@ -58,10 +58,10 @@ export function headlineOf(message: Message): string {
   return oneLine(`[${message.cluster}] ${state}: ${message.text}`);
 }
 
-/** Returns the rest of the story and the next step, one line each. An end needs no next step. */
-export function explanationOf({ kind, story, hint }: Message): string[] {
+/** Returns what clients notice, the next step and the rest of the story, one line each. An end needs no next step. */
+export function explanationOf({ kind, impact, story, hint }: Message): string[] {
   const next = kind === 'end' || hint === '' ? [] : [`What to do: ${hint}`];
-  return [...story, ...next].map(oneLine);
+  return [...(impact ? [impact] : []), ...next, ...story].map(oneLine);
 }
 
 /** Returns where and when it happened, as pairs of a label and a value. */

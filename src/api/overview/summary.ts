@@ -34,6 +34,7 @@ export function summarise(
     startedWallMs: status.startedWallMs,
     modules: status.modules.map((module) => moduleSummary(module, since(module.name))),
     alerts: status.alerts,
+    ...(status.incidents === undefined ? {} : { incidents: status.incidents }),
     peers: status.peers.map(({ node, reach, lans, sameConfig }) => ({
       node,
       reach,

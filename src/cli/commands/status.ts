@@ -66,23 +66,27 @@ async function showStatus(run: Run, options: StatusOptions): Promise<void> {
   if (isUnheard && options.json !== true) run.io.out(`\n${noChannelText}`);
 }
 
-/** Only the text of a module has its last change. */
-type Shown = NodeStatus | (ModuleStatus & { readonly lastChange?: RoleChange | null });
+/** Only the text of a module has its last change and the incidents. */
+type Shown =
+  | NodeStatus
+  | (ModuleStatus & Pick<NodeStatus, 'incidents'> & { readonly lastChange?: RoleChange | null });
 
 async function read(client: AgentClient, { module, json }: StatusOptions): Promise<Shown> {
   if (module === undefined) return client.status();
   if (json === true) return client.module(module);
-  const [status, lastChange] = await Promise.all([
+  const [status, lastChange, { incidents }] = await Promise.all([
     client.module(module),
     lastChangeOf(client, module),
+    client.status(),
   ]);
-  return { ...status, lastChange };
+  return { ...status, lastChange, incidents: incidents ?? [] };
 }
 
 function textOf(value: Shown, run: Run, options: StatusOptions): string {
   const { color } = run.io;
   const detail = options.detail === true;
-  if (!('modules' in value)) return moduleText(value, color, detail, value.lastChange);
+  if (!('modules' in value))
+    return moduleText(value, color, detail, value.lastChange, value.incidents);
   const node = nodeText(value, run.io.nowMs(), color);
   if (!detail) return node;
   return [node, ...value.modules.map((module) => moduleText(module, color, true))].join('\n');

@@ -11,6 +11,7 @@ import type {
   PeerStatus,
   Readiness,
 } from '../agent.ts';
+import type { Incident } from '../incident.ts';
 import type { BackupStatus } from '../backup.ts';
 import type { FloatStatus } from '../float.ts';
 import type { Protection } from '../protection.ts';
@@ -47,6 +48,8 @@ export interface ServerSummary {
   readonly startedWallMs: number;
   readonly modules: readonly ModuleSummary[];
   readonly alerts: readonly Alert[];
+  /** The faults of the whole cluster as this server sees them. Missing on older servers. */
+  readonly incidents?: readonly Incident[];
   readonly peers: readonly Pick<PeerStatus, 'node' | 'reach' | 'lans' | 'sameConfig'>[];
   /** The operations that are running, and those that ended in the last minute. */
   readonly operations: readonly Operation[];

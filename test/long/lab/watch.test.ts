@@ -98,7 +98,7 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     await kill();
     await eventually(async () => (await resource('unit.nginx')) === 'down', 'the next boot');
     assert.match((await holdfast('why', 'nginx')).stdout, /maintenance until .* \(disk\)/);
-    assert.match((await holdfast('status')).stdout, /alerts:\n.*nginx: maintenance until/);
+    assert.match((await holdfast('status')).stdout, /planned:\n.*nginx: maintenance until/);
     assert.equal(await mainPid(), '0');
     await holdfast('checker', 'on', '-m', 'nginx');
     await eventually(async () => (await mainPid()) !== '0', 'nginx is back');

@@ -22,11 +22,15 @@ export interface Received extends Message {
   readonly receivedMs: number;
 }
 
-/** Starts the receiver and makes it the channel `hook`. Returns the list to which it adds the messages. */
+/**
+ * Starts the receiver and makes it the channel `hook`. Returns the list to which it adds the messages.
+ * With `chat`, it is also a channel for people, and adds their messages to that list.
+ */
 export async function receiveAlerts(
   cluster: LabCluster,
   attributes: string,
   name?: string,
+  chat?: string[],
 ): Promise<Received[]> {
   const client = cluster.lab.clients[0] as Host;
   const { child } = await client.spawn([process.execPath, '-e', program]);
@@ -36,13 +40,15 @@ export async function receiveAlerts(
     createInterface(child.stdout as NodeJS.ReadableStream).on('line', (line) => {
       const message = JSON.parse(line) as Message | null;
       if (message === null) listening(null);
+      else if ('mrkdwn' in message) chat?.push(...message.text.split('\n\n'));
       else received.push({ ...message, receivedMs: performance.now() });
     }),
   );
   const first = cluster.hosts[0] as Host;
   const json = { name: 'url', value: `http://${name ?? client.address()}:${hookPort}/` };
   await cluster.client(first).ask({ method: 'PUT', path: '/alerts/secret', json });
-  const alerts = `<alerts ${attributes}><webhook name="hook" secret="url"/></alerts></cluster>`;
+  const people = chat ? '<webhook name="chat" format="slack" secret="url"/>' : '';
+  const alerts = `<alerts ${attributes}><webhook name="hook" secret="url"/>${people}</alerts></cluster>`;
   const xml = first.readFile('/etc/holdfast/cluster.xml').replace('</cluster>', alerts);
   await cluster.client(first).applyClusterXml(xml);
   for (const host of cluster.hosts) {

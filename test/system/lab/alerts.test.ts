@@ -61,7 +61,12 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     await pair.a.power();
     const story = await arrives('begin', 's1/silent');
     t.diagnostic(`after ${(story.receivedMs - pulledMs).toFixed(0)} ms: ${story.text}`);
-    assert.match(story.text, /^db: s2 took over from s1 at .*; clients waited \d+\.\d s$/);
+    assert.equal(story.text, 's1 is silent on all networks');
+    assert.equal(story.impact, 'Clients of db are served.');
+    assert.match(
+      story.story[0] ?? '',
+      /^db: s2 took over from s1 at .*; clients waited \d+\.\d s$/,
+    );
     assert.match(story.story.join('\n'), /db: it runs alone/);
     // Longer than the hold-down of what follows from it.
     await delay(11_000);
@@ -88,7 +93,8 @@ describe('the alerts of a mirror', { skip, timeout: 240_000 }, () => {
     await pair.b.power();
     assert.equal((await arrives('begin', 's2/test')).node, 's2');
     const story = await arrives('begin', 's2/silent');
-    assert.match(story.text, /^db may be down.*(not taking over|Failover-off)/);
+    assert.equal(story.impact, 'Clients of db get no answer.');
+    assert.match(story.story[0] ?? '', /^db may be down.*(not taking over|Failover-off)/);
     assert.match(story.hint, /holdfast why db/);
   });
 

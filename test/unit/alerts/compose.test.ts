@@ -29,6 +29,7 @@ class Server {
   readonly world: World;
   isBusy = false;
   isOn = true;
+  work: Pick<Word, 'planned' | 'evacuated'> = {};
   /** True if nothing that it writes is delivered. */
   isBlocked = false;
   waiting: Envelope[] = [];
@@ -89,6 +90,9 @@ class Server {
       textOf: (id) => this.texts.get(id) ?? null,
       isSilenced: (fact) => world.silences.some((pattern) => fits(pattern, fact)),
       newId: () => `m${++world.count}`,
+      work: this.work,
+      impactOf: () => ({ text: '', down: world.down }),
+      isConfirmed: () => world.isConfirmed,
     });
     this.waiting.push(...this.relay.take(this.id, this.others, (key) => ledger.holds(key)));
     for (const envelope of composer.due()) {
@@ -103,6 +107,8 @@ class Server {
     const seen = all.filter(({ ids, fact }) => ids.length > 0 && kindOf(fact.id).shared);
     this.word = {
       ...{ isBusy: this.isBusy, parts: composer.parts(), relayed: this.relay.done() },
+      open: composer.open(),
+      ...this.work,
       seen: seen.map(({ fact }) => fact.key),
       sent: all.flatMap(({ sent }) => sent ?? []),
       waiting: this.waiting.slice(0, 40),
@@ -117,6 +123,8 @@ class World {
   config: AlertsConfig;
   silences: string[] = [];
   removed: number[] = [];
+  down: string[] = [];
+  isConfirmed = true;
   readonly arrived: Envelope[] = [];
   readonly servers: readonly [Server, Server, Server];
 
@@ -289,7 +297,7 @@ describe('an alert of one server', () => {
 });
 
 describe('a lost server', () => {
-  test('gives one message, which waits for the takeover on another server and leads with it', () => {
+  test('gives one message, which waits for the takeover on another server and names it first', () => {
     const world = new World();
     const [s0, s1, s2] = world.servers;
     s2.isBusy = true;
@@ -303,9 +311,9 @@ describe('a lost server', () => {
     const [story, ...more] = [...world.messages(second), ...world.messages(hour)];
     assert.deepEqual(more, []);
     assert.deepEqual([story?.key, story?.node, story?.module], ['s0/silent', 's1', 'db']);
-    assert.equal(story?.text, 'module.db.takeover on s2');
+    assert.equal(story?.text, 'peer.0.silent');
     assert.deepEqual(story?.story, [
-      'peer.0.silent',
+      'module.db.takeover on s2',
       'module.web.rebalanced on s2',
       'module.db.alone',
     ]);
@@ -512,14 +520,170 @@ test('an alert that lasts is sent to a renamed channel, and so is its end', () =
   );
 });
 
-test('a refused takeover is the headline, whatever came first', () => {
+test('a refused takeover is the first consequence and gives the next step, whatever came first', () => {
   const world = new World();
   const [s0, s1] = world.servers;
   world.lose(s0);
   s1.raise('module.db.peer');
   s1.raise('module.db.refused');
   assert.deepEqual(
-    world.messages(minute).map(({ text }) => text),
-    ['module.db.refused'],
+    world.messages(minute).map(({ text, story, hint }) => [text, story[0], hint]),
+    [['peer.0.silent', 'module.db.refused', '`holdfast why db` has the reason and the next step.']],
   );
+});
+
+describe('people', () => {
+  const chat = {
+    kind: 'webhook',
+    name: 'chat',
+    format: 'slack',
+    secret: 'url',
+    isWrapped: true,
+    ca: null,
+  } as const;
+  const withChat = (change: Partial<AlertsConfig> = {}) =>
+    new World({ channels: [chat, channel('log')], ...change });
+  const sentTo = (world: World, name: string): Message[] =>
+    world.arrived.filter(({ to }) => to.includes(name)).map(({ message }) => message);
+  const read = (world: World): string[] =>
+    sentTo(world, 'chat').map(({ kind, key }) => `${kind} ${key}`);
+
+  test('get one message for a pulled cable, and programs get each alert with its cause', () => {
+    const world = withChat();
+    const [s0, s1] = world.servers;
+    const own = ['module.db.link', 'module.web.link', 'lan.front.1', 'module.db.arbiter'];
+    for (const id of own) s0.raise(id);
+    s1.raise('lan.front.0', 'warning');
+    world.pass(3 * second);
+    s0.notice('module.db.failed', null);
+    world.pass(15 * second);
+    assert.deepEqual(read(world), [], 'The message waits for the outcome of the move.');
+    s1.notice('module.db.takeover', 's0');
+    world.pass(minute);
+    s0.raise('channel.log.failing');
+    world.pass(minute);
+    for (const server of [s0, s1]) for (const id of [...server.texts.keys()]) server.clear(id);
+    world.pass(5 * minute);
+
+    assert.deepEqual(read(world), ['begin s0/module.db.link', 'end s0/module.db.link']);
+    const [begin, end] = sentTo(world, 'chat');
+    assert.equal(begin?.story[0], 'module.db.takeover on s1');
+    assert.equal(begin?.story.length, 5);
+    assert.deepEqual(end?.story.slice(1), ['Meanwhile: channel.log.failing']);
+    const causes = sentTo(world, 'log')
+      .filter(({ kind }) => kind !== 'end')
+      .map(({ key, cause }) => `${key} ${cause}`);
+    assert.deepEqual(causes.toSorted(), [
+      'cluster/lan.front s0/module.db.link',
+      'cluster/module.db.arbiter s0/module.db.link',
+      's0/module.db.failed s0/module.db.link',
+      's0/module.db.link undefined',
+      's0/module.web.link s0/module.db.link',
+      's1/module.db.takeover s0/module.db.link',
+    ]);
+  });
+
+  for (const [what, server, id, laterMs] of [
+    ['another module', 0, 'module.web.failing', 0],
+    ['the same module on another server', 1, 'module.db.failing', 0],
+    ['a full disk', 0, 'journal', 0],
+    ['the arbiter, as a healthy server sees it', 1, 'module.db.arbiter', 0],
+    ['the arbiter, an hour later', 0, 'module.db.arbiter', hour],
+  ] as const) {
+    test(`get a second message for an unrelated fault: ${what}`, () => {
+      const world = withChat();
+      world.servers[0].raise('module.db.link');
+      world.pass(laterMs);
+      world.servers[server].raise(id);
+      world.pass(minute);
+      assert.equal(read(world).length, 2, read(world).join());
+    });
+  }
+
+  test('are told of a consequence that outlasts its cause, and of its end', () => {
+    const world = withChat();
+    const [s0] = world.servers;
+    for (const id of ['module.db.link', 'module.db.arbiter']) s0.raise(id);
+    world.pass(minute);
+    s0.clear('module.db.link');
+    world.pass(2 * minute);
+    s0.clear('module.db.arbiter');
+    world.pass(2 * minute);
+    assert.deepEqual(read(world), [
+      'begin s0/module.db.link',
+      'end s0/module.db.link',
+      'begin cluster/module.db.arbiter',
+      'end cluster/module.db.arbiter',
+    ]);
+  });
+
+  test('are told when a consequence takes a service down, but not again that it is down', () => {
+    for (const isDownAtFirst of [false, true]) {
+      const world = withChat();
+      const [s0] = world.servers;
+      world.down = isDownAtFirst ? ['db'] : [];
+      s0.raise('module.db.failing');
+      world.pass(minute);
+      world.down = ['db'];
+      s0.raise('module.db.delivery.10.0.0.1');
+      world.pass(minute);
+      assert.equal(read(world).length, isDownAtFirst ? 1 : 2);
+    }
+  });
+
+  test('get a consequence whose cause is silenced, held back or not routed to them', () => {
+    const routes = [{ severity: 'info', module: 'web', to: ['chat'] }] as const;
+    for (const [change, silence] of [
+      [{}, '*.db.link'],
+      [{ holdDownMs: hour }, 'nothing'],
+      [{ routes }, 'nothing'],
+    ] as const) {
+      const world = withChat(change);
+      const [s0] = world.servers;
+      world.silences = [silence];
+      s0.raise('module.db.link');
+      s0.raise('module.web.link');
+      world.pass(15 * second);
+      s0.notice('module.web.takeover', 's1');
+      world.pass(minute);
+      const texts = sentTo(world, 'chat').flatMap(({ text, story }) => [text, ...story]);
+      assert.ok(texts.includes('module.web.takeover on s0'), JSON.stringify(change));
+    }
+  });
+
+  test('hear nothing of a first copy or a swap, but of a copy that stays alone after the order', () => {
+    const world = withChat();
+    const [s0, s1] = world.servers;
+    s0.work = { planned: ['db'] };
+    s0.raise('module.db.alone');
+    s1.notice('module.db.handover', null, 'info');
+    assert.deepEqual(world.pass(5 * hour), ['notice s1/module.db.handover by s1']);
+    assert.deepEqual(read(world), []);
+    s0.work = {};
+    world.pass(minute);
+    assert.deepEqual(read(world), ['begin s0/module.db.alone']);
+  });
+
+  test('hear of an evacuated server only if it stays away for an hour', () => {
+    const world = withChat();
+    const [s0, s1] = world.servers;
+    s0.work = { evacuated: { node: 's0', modules: ['db'] } };
+    world.pass(second);
+    s1.raise('module.db.alone');
+    world.lose(s0);
+    assert.deepEqual(world.pass(58 * minute), []);
+    world.pass(5 * minute);
+    assert.deepEqual(read(world), ['begin s0/silent']);
+  });
+
+  test('hear of a risk only if a new inspection still finds it', () => {
+    const world = withChat();
+    const [s0] = world.servers;
+    world.isConfirmed = false;
+    for (const name of ['db', 'web']) s0.raise(`module.${name}.risk`);
+    assert.deepEqual(world.pass(minute), []);
+    s0.clear('module.db.risk');
+    world.isConfirmed = true;
+    assert.deepEqual(world.pass(hour), ['begin cluster/module.web.risk by s0']);
+  });
 });
