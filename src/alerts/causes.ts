@@ -59,7 +59,7 @@ const rules: readonly Rule[] = [
   },
   {
     causes: lostServers,
-    effects: [...disturbed, 'resynced', 'lanDown', 'peerHeartbeats', 'peerOff', 'distantLost'],
+    effects: [...disturbed, 'lanDown', 'peerHeartbeats', 'peerOff', 'distantLost'],
     holds: (cause, effect) => effect.cause === prefixOf(cause.key),
   },
   {
@@ -69,7 +69,7 @@ const rules: readonly Rule[] = [
   },
   {
     causes: ['lanDown', 'peerOneWay', 'peerHeartbeats'],
-    effects: [...unreachable, 'peer', 'alone', 'resynced'],
+    effects: [...unreachable, 'peer', 'alone'],
     holds: (cause, effect) =>
       after(cause, effect) && !(nameOf(cause) === 'lanDown' && nameOf(effect) === 'lanDown'),
   },
@@ -85,7 +85,7 @@ const rules: readonly Rule[] = [
   },
   {
     causes: [...cableFaults, ...diskFaults, ...broken],
-    effects: [...broken, ...disturbed, 'resynced', 'backlog', 'busy', 'monitor', 'backupMissed'],
+    effects: [...broken, ...disturbed, 'backlog', 'busy', 'monitor', 'backupMissed'],
     holds: (cause, effect) =>
       inModule(cause, effect) &&
       after(cause, effect) &&
@@ -93,6 +93,20 @@ const rules: readonly Rule[] = [
       (onServer(cause, effect) ||
         !isAmong(effect, broken) ||
         (nameOf(cause) === nameOf(effect) && together(cause, effect))),
+  },
+  {
+    causes: ['peer'],
+    effects: ['peer', 'alone'],
+    holds: (cause, effect) => inModule(cause, effect) && after(cause, effect),
+  },
+  {
+    // A repair comes whenever it comes.
+    causes: [...cableFaults, ...lostServers, 'lanDown', ...diskFaults, ...broken, 'peer'],
+    effects: ['resynced', 'restarted'],
+    holds: (cause, effect) =>
+      nameOf(effect) === 'resynced'
+        ? cause.module === null || inModule(cause, effect)
+        : inModule(cause, effect) && onServer(cause, effect),
   },
   { causes: ['arbiter'], effects: ['arbiter'], holds: after },
   {

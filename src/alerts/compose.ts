@@ -235,9 +235,8 @@ export class Composer {
 
   /** An alert within its hold-down may be over in a moment, as in every change of roles. */
   readonly #isNews = (fact: Fact): boolean => {
-    const { isNotice, follows } = kindOf(fact.id);
-    if (this.#isSilenced(fact) || (follows === 'muted' && isNotice !== true)) return false;
-    return isNotice === true || this.#now.wallMs - fact.sinceWallMs >= shortHoldMs;
+    if (this.#isSilenced(fact)) return false;
+    return kindOf(fact.id).isNotice === true || this.#now.wallMs - fact.sinceWallMs >= shortHoldMs;
   };
 
   /** An alert goes on explaining others until its end has been sent. */
@@ -246,7 +245,8 @@ export class Composer {
     return (this.#causes ??= new Causes([
       ...this.open(),
       ...[...this.#ledger.tracked.values()].flatMap(
-        ({ sent, ids, isSettled, fact }) => sent?.fact ?? (ids.length === 0 && !isSettled ? fact : []),
+        ({ sent, ids, isSettled, fact }) =>
+          sent?.fact ?? (ids.length === 0 && !isSettled ? fact : []),
       ),
       ...this.#present.flatMap(({ word }) => [...(word.open ?? []), ...unended(word)]),
     ]));
@@ -261,7 +261,7 @@ export class Composer {
   #withheld(fact: Fact): readonly string[] {
     const people = this.#now.config.channels.filter(isForPeople).map(({ name }) => name);
     if (people.length === 0 || this.#isPlanned(fact)) return people;
-    const { isNotice, follows } = kindOf(fact.id);
+    const { isNotice } = kindOf(fact.id);
     const waitedMs = this.#now.wallMs - fact.sinceWallMs - (isNotice ? 0 : this.#holdMs(fact));
     const cause = this.#all.rootOf(fact);
     if (cause === null) {
@@ -273,7 +273,10 @@ export class Composer {
     if (sent === undefined) return waitedMs < patienceMs && !this.#isSilenced(cause) ? people : [];
     const { keys = [], down = [] } = sent.told ?? {};
     const isDown = this.#now.impactOf?.([fact]).down.some((name) => !down.includes(name));
-    const isWorse = rankOf(fact) > rankOf(sent.fact) || follows === 'leads' || isDown === true;
+    const isWorse =
+      rankOf(fact) > rankOf(sent.fact) ||
+      isAlert(fact.id, 'takeover', 'refused') ||
+      isDown === true;
     // Whatever makes an incident worse than its message has said is news.
     if (isWorse && !keys.includes(fact.key)) return [];
     return people.filter((name) => sent.to.includes(name));

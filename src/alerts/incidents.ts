@@ -2,13 +2,13 @@
 import type { ModuleStatus } from '../contract/agent.ts';
 import type { Incident, ReportedAlert } from '../contract/incident.ts';
 import { errorRegistry } from '../errors.ts';
-import { kindOf } from './catalogue.ts';
+import { isAlert, parseAlertId } from '../messages/alert-ids.ts';
 import { type Causes, reporterOf } from './causes.ts';
 import type { Fact } from './forms.ts';
 
 export interface Impact {
   readonly text: string;
-  /** The modules that answer no client. */
+  /** The modules that answer no client, or confirm no write. */
   readonly down: readonly string[];
 }
 
@@ -29,11 +29,7 @@ export function wordsOf(fact: Fact): { readonly text: string; readonly hint: str
 
 /** Returns the fact whose next step counts. Getting a service back comes before the repair of the cause. */
 export function leaderOf(cause: Fact, consequences: readonly Fact[]): Fact {
-  const numberOf = ({ id }: Fact): number => kindOf(id).number;
-  const [first = cause] = consequences
-    .filter(({ id }) => kindOf(id).follows === 'leads' && kindOf(id).isNotice !== true)
-    .toSorted((one, other) => numberOf(one) - numberOf(other));
-  return first;
+  return consequences.find(({ id }) => isAlert(id, 'refused')) ?? cause;
 }
 
 /** Returns what the verdicts of the modules of the server `node` say about the clients that these facts concern. */
@@ -49,19 +45,32 @@ export function impactOf(
       .some(({ module }) => module === name || (module === null && state !== 'STOP')),
   );
   const namesWith = (wanted: ReturnType<typeof serviceOf>): string[] =>
-    concerned.filter((one) => serviceOf(one) === wanted).map(({ name }) => name);
+    concerned.filter((one) => serviceOf(one, facts) === wanted).map(({ name }) => name);
   const [down, partial, served] = [namesWith('none'), namesWith('some'), namesWith('all')];
+  const waiting = namesWith('reads');
   const sentences = [
     ...(down.length > 0 ? [`Clients of ${listed(down)} get no answer.`] : []),
+    ...(waiting.length > 0 ? [`Writes to ${listed(waiting)} may have to wait.`] : []),
     ...(partial.length > 0 ? [`Some clients of ${listed(partial)} get no answer.`] : []),
     ...(served.length > 0 ? [`Clients of ${listed(served)} are served.`] : []),
   ];
-  return { text: sentences.join(' '), down };
+  return { text: sentences.join(' '), down: [...down, ...waiting] };
 }
 
-function serviceOf({ protection }: ModuleStatus): 'none' | 'some' | 'all' | null {
+function serviceOf(
+  { name, protection, replica }: ModuleStatus,
+  facts: readonly Fact[],
+): 'none' | 'reads' | 'some' | 'all' | null {
   if (protection === undefined) return null;
   if (protection.verdict === 'down') return 'none';
+  const cutsReplication = ({ id }: Fact): boolean => {
+    const { name: kind, values } = parseAlertId(id, [name]);
+    return kind === 'peer'
+      ? values.module === name
+      : kind === 'lanDown' && values.lan === replica?.lan;
+  };
+  if (replica?.alone === false && replica.role !== 'none' && facts.some(cutsReplication))
+    return 'reads';
   const fails = protection.probes?.some(({ state }) => state === 'failed' || state === 'partial');
   return fails === true ? 'some' : 'all';
 }

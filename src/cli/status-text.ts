@@ -15,6 +15,7 @@ import type {
   VolumeStatus,
 } from '../contract/agent.ts';
 import type { Incident } from '../contract/incident.ts';
+import type { Protection } from '../contract/protection.ts';
 import type { FloatStatus } from '../contract/float.ts';
 import { bucketCount } from '../core/farm/types.ts';
 import type { RoleChange } from '../core/history/role-change.ts';
@@ -158,6 +159,18 @@ function alertText(alert: Alert, nowMs: number): string {
   return `  ${alert.severity}, for ${age}: ${alert.message}\n`;
 }
 
+/** Leaves out the risks that only quote an alert, because the incidents show those. */
+function withoutAlerts(
+  protection: Protection | undefined,
+  incidents: readonly Incident[] = [],
+): Protection | undefined {
+  if (protection === undefined || incidents.length === 0) return protection;
+  return {
+    ...protection,
+    risks: protection.risks.filter(({ reason }) => reason.code !== 'HF-RISK-018'),
+  };
+}
+
 const plannedText = ({ planned, message }: Alert): string => (planned ? `  ${message}\n` : '');
 
 /** Lists the reasons why modules are not in their intended state, one per line. */
@@ -233,7 +246,11 @@ export function nodeText(status: NodeStatus, nowMs: number, color: boolean): str
     head + releaseText(status.node, status.release),
     ...(status.incidents ?? []).map((incident) => incidentText(incident, nowMs)),
     modules === '' ? 'no module is installed\n' : modules,
-    status.modules.map(({ name, protection }) => verdictText(name, protection, color)).join(''),
+    status.modules
+      .map(({ name, protection }) =>
+        verdictText(name, withoutAlerts(protection, status.incidents), color),
+      )
+      .join(''),
     status.modules.map((module) => backupText(module, nowMs)).join(''),
     operationsText(status.operations, nowMs),
     titled('why:', whyText(status.modules)),
@@ -498,7 +515,10 @@ export function moduleText(
   incidents: readonly Incident[] = [],
 ): string {
   const { name, mode, protection, why } = module;
-  const verdict = (detail ? risksText : remediesText)(name, protection, color);
+  const own = incidents.filter((incident) => concerns(incident, name));
+  const verdict = detail
+    ? risksText(name, protection, color)
+    : remediesText(name, withoutAlerts(protection, own), color);
   const rows: readonly (readonly Cell[])[] = [
     ...serverRows(module),
     ['this server', stateCell(module)],
@@ -507,9 +527,7 @@ export function moduleText(
   ];
   const [headline, ...risks] = (verdict || `${name} has no verdict yet\n`).split(/(?<=\n)/);
   const reasons = [...risks, ...why.map((reason) => `  ${reason}\n`)].join('');
-  const causes = incidents
-    .filter((incident) => concerns(incident, name))
-    .map((incident) => incidentText(incident, Date.now()));
+  const causes = own.map((incident) => incidentText(incident, Date.now()));
   return parts(
     ...(causes.length === 0
       ? [`${headline}${reasons}`]

@@ -151,6 +151,8 @@ export interface ReplicaStatus {
   readonly epoch: number;
   /** The TCP port for replication. */
   readonly port: number;
+  /** The network of cluster.xml that it uses. Servers with older versions do not report it. */
+  readonly lan?: string;
   /** What the engine replicates. For a volume, that is its store. */
   readonly directories: readonly string[];
   /** Absent if the mirror has none. */

@@ -20,7 +20,7 @@ testIncidents([
     begin: ({ lab }, host) => lab.unplug(host.name, 1),
     end: heal,
     cause: /network net1 to s\d is down/,
-    says: /db: the arbiter cannot be used/,
+    says: /Writes to db may have to wait[^]*db: the arbiter cannot be used/,
   },
   {
     name: 'all cables are pulled from the primary',

@@ -135,7 +135,7 @@ export function testIncidents(
         const [first = '', last = ''] = messages;
         assert.equal(messages.length, 2, messages.join('\n\n'));
         assert.match(first.split('\n')[0] ?? '', headline);
-        assert.match(first, /\n.*lients of .*\nWhat to do: /);
+        assert.match(first, /\n.*lients of .*\.\nWhat to do: /);
         assert.match(first, says);
         assert.match(last, /^\S+ Resolved: /);
         assert.equal(/Key: .*/.exec(last)?.[0], /Key: .*/.exec(first)?.[0]);

@@ -64,7 +64,7 @@ describe('mail to Postfix', forRoot, () => {
     assert.match(first.headers['received'] ?? '', /with ESMTPS /);
     assert.match(
       first.text,
-      /copy\n\ndb2 is silent\.\nClients waited 1\.8 s\.\nWhat to do: Start db2\.\n/,
+      /copy\n\nWhat to do: Start db2\.\ndb2 is silent\.\nClients waited 1\.8 s\.\n/,
     );
     assert.match(first.text, /^Time: +2026-01-02 03:04:05 UTC$/m);
     assert.equal(first.headers['message-id'], '<db1-17.begin.c0ffee12@example.org>');
@@ -89,7 +89,10 @@ describe('mail to Postfix', forRoot, () => {
     const [mail] = await arrived('odd', 1);
     assert.equal(mail?.headers['subject'], `[shop] Critical: ${oddLine.replace('=?', '= ?')}`);
     assert.equal(mail.headers['bcc'], undefined);
-    assert.ok(mail.text.includes(`${oddLine}\n\n.\n${'x'.repeat(3000)}\n`), mail.text);
+    assert.ok(
+      mail.text.includes(`${oddLine}\n\nWhat to do: Start db2.\n.\n${'x'.repeat(3000)}\n`),
+      mail.text,
+    );
   });
 
   it('logs in through both kinds of TLS, and a wrong password can be mended', async () => {

@@ -52,6 +52,8 @@ describe('a webhook', () => {
       ...same,
       version: 1,
       text: oddText,
+      impact: '',
+      cause: null,
       dedupKey: 'c0ffee12/db1/module.crm.alone',
       since: '2026-01-02T03:04:05.000Z',
       time: '2026-01-02T03:04:05.000Z',
@@ -200,7 +202,7 @@ describe('the formats of webhooks', () => {
     const { text, mrkdwn } = posts[0] ?? assert.fail();
     assert.equal(mrkdwn, false);
     assert.match(text, /x@example\.org.* &lt;!channel&gt; @\u2060here \*b\* \[a\]\(b\) &amp; /);
-    assert.match(text, /What to do: Start db2\.\n.*\n\n\[shop\] Resolved/);
+    assert.match(text, /What to do: Start db2\.\n(.+\n){3}\n\[shop\] Resolved/);
   });
 
   it('teams: a card of plain text, attached or bare', async (t) => {

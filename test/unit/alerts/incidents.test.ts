@@ -13,12 +13,32 @@ import type { ModuleStatus } from '../../../src/contract/agent.ts';
 import type { ProtectionCommands } from '../../../src/contract/protection.ts';
 import { HoldfastError } from '../../../src/errors.ts';
 
-const fact = (node: string, id: string, text: string, severity: 'warning' | 'critical' = 'critical') =>
-  factOf({ id, severity, text, sinceWallMs: 0 }, { node, nameOf: (n) => `s${n}`, partnerOf: () => 's2' });
+const fact = (
+  node: string,
+  id: string,
+  text: string,
+  severity: 'warning' | 'critical' = 'critical',
+) =>
+  factOf(
+    { id, severity, text, sinceWallMs: 0 },
+    { node, nameOf: (n) => `s${n}`, partnerOf: () => 's2' },
+  );
 const moduleOf = (name: string, verdict: string, probe = 'answered') =>
-  ({ name, mode: 'farm', state: 'UP', protection: { verdict, probes: [{ state: probe }] } }) as unknown as ModuleStatus;
+  ({
+    name,
+    mode: 'farm',
+    state: 'UP',
+    protection: { verdict, probes: [{ state: probe }] },
+  }) as unknown as ModuleStatus;
 const word = (more: Partial<Word>): Word => ({
-  isBusy: false, seen: [], sent: [], undelivered: [], parts: [], waiting: [], relayed: [], ...more,
+  isBusy: false,
+  seen: [],
+  sent: [],
+  undelivered: [],
+  parts: [],
+  waiting: [],
+  relayed: [],
+  ...more,
 });
 
 test('an incident names its server, what clients notice, and one next step', () => {
@@ -27,7 +47,11 @@ test('an incident names its server, what clients notice, and one next step', () 
     fact('s2', 'lan.front.1', 'network front to s1 is down', 'warning'),
     fact('s1', 'module.web.link', `${error.line()}. ${error.hint}`),
   ]);
-  const modules = [moduleOf('db', 'down'), moduleOf('web', 'atRisk', 'failed'), moduleOf('www', 'atRisk')];
+  const modules = [
+    moduleOf('db', 'down'),
+    moduleOf('web', 'atRisk', 'failed'),
+    moduleOf('www', 'atRisk'),
+  ];
   const [incident, ...others] = incidentsOf(causes, modules, 's2');
   assert.ok(incident !== undefined);
   assert.deepEqual(others, []);
@@ -50,7 +74,14 @@ test('an outage is reported by one server, and only if all were away at the same
   const away = (fromWallMs: number, untilWallMs: number) => ({ fromWallMs, untilWallMs });
   const other = (said: Word | undefined, isLost = false, id = 2) => [{ id, isLost, word: said }];
   const report = (change: Partial<Return>) =>
-    outageOf({ wallMs: 90_000, me: 1, away: away(0, 60_000), modules: [moduleOf('web', 'atRisk')], others: other(word({ away: away(5000, 70_000) })), ...change });
+    outageOf({
+      wallMs: 90_000,
+      me: 1,
+      away: away(0, 60_000),
+      modules: [moduleOf('web', 'atRisk')],
+      others: other(word({ away: away(5000, 70_000) })),
+      ...change,
+    });
   assert.match(report({}) ?? '', /^all servers were down at once, .* clients are served again$/);
   assert.match(report({ others: other(undefined, true) }) ?? '', /^all servers/);
   assert.match(report({ others: [] }) ?? '', /^this server was down/);
@@ -59,12 +90,25 @@ test('an outage is reported by one server, and only if all were away at the same
   assert.equal(report({ others: other(undefined) }), undefined);
   assert.equal(report({ others: other(word({})), wallMs: 1e6 }), null);
   assert.equal(report({ modules: [moduleOf('web', 'down')] }), undefined);
-  assert.match(report({ modules: [moduleOf('web', 'down')], wallMs: 1e6 }) ?? '', /no client reaches web/);
+  assert.match(
+    report({ modules: [moduleOf('web', 'down')], wallMs: 1e6 }) ?? '',
+    /no client reaches web/,
+  );
 });
 
 test('the messages of a stranded server are sent by another, again if it had to give them back', () => {
-  const waiting = [{ message: { id: 'm1', key: 'cluster/lan.front', kind: 'begin' }, to: ['chat'] } as unknown as Envelope];
-  const other = (isStranded: boolean) => ({ id: 0, isLost: false, isRemoved: false, word: word({ waiting, isStranded }) });
+  const waiting = [
+    {
+      message: { id: 'm1', key: 'cluster/lan.front', kind: 'begin' },
+      to: ['chat'],
+    } as unknown as Envelope,
+  ];
+  const other = (isStranded: boolean) => ({
+    id: 0,
+    isLost: false,
+    isRemoved: false,
+    word: word({ waiting, isStranded }),
+  });
   const relay = new Relay();
   const taken = (isStranded: boolean) => relay.take(1, [other(isStranded)], () => true).length;
   assert.deepEqual([taken(false), taken(true), taken(true)], [0, 1, 0]);
@@ -77,7 +121,10 @@ test('a risk is confirmed by one new inspection, even if that fails', async () =
   const inspect = (module: string) => Promise.reject(new Error(String(inspected.push(module))));
   let finish = (): void => undefined;
   const finished = new Promise<void>((resolve) => (finish = resolve));
-  const confirmations = new Confirmations({ protection: { inspect } as unknown as ProtectionCommands }, () => finish());
+  const confirmations = new Confirmations(
+    { protection: { inspect } as unknown as ProtectionCommands },
+    () => finish(),
+  );
   const risk = fact('s1', 'module.db.risk', 'db is at risk');
   assert.deepEqual([confirmations.has(risk), confirmations.has(risk)], [false, false]);
   assert.ok(confirmations.has(fact('s1', 'module.db.link', 'no link')));

@@ -454,6 +454,7 @@ export class MirrorEngine {
       alone: this.alone,
       epoch: this.#record.epoch,
       port: this.#ports.port(config),
+      ...(config.rfs && { lan: config.rfs.lan }),
       directories: rfsOf(config).directories.map(({ dir }) => dir),
       ...(volumes.length > 0 && { volumes }),
       distant: this.#role === 'prim' ? this.#distant.status(this.values) : [],
