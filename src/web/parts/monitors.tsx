@@ -10,13 +10,15 @@ import { Time } from './time.tsx';
 const states: Readonly<Record<string, readonly [Tone, string]>> = {
   up: ['good', 'succeeds'],
   down: ['bad', 'fails'],
+  answered: ['good', 'succeeds'],
+  failed: ['bad', 'fails'],
   init: ['idle', 'has no result'],
   unknown: ['idle', 'has no result'],
 };
 const eventsMax = 500;
 
 export function Monitors({
-  status: { name: module, resources, float },
+  status: { name: module, resources, float, protection },
   node,
 }: {
   readonly status: ModuleStatus;
@@ -47,6 +49,13 @@ export function Monitors({
       name: `Track ${name}${weight === 0 ? '' : ` (weight ${weight})`}`,
       ...{ state, why, last: undefined, failed: undefined },
     })),
+    // The risks tell why a probe fails.
+    ...(protection?.probes ?? [])
+      .filter((probe) => probe.node === node)
+      .map(({ addr, state }) => ({
+        name: `Path probe of ${addr}`,
+        ...{ state, why: '', last: undefined, failed: undefined },
+      })),
   ];
   if (all.length === 0) return null;
   return (

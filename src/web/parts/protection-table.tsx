@@ -65,7 +65,7 @@ function Row({ name }: { readonly name: string }) {
   return (
     <tr>
       <th scope="row">{name}</th>
-      <td>
+      <td data-head="Verdict">
         {protection === null ? (
           '–'
         ) : (
@@ -76,15 +76,19 @@ function Row({ name }: { readonly name: string }) {
         )}
         {accepted > 0 && <small>{plural(accepted, 'accepted risk')}</small>}
       </td>
-      <td>{addrs.length === 0 ? '–' : addrs.map((addr) => <div key={addr}>{addr}</div>)}</td>
+      <td data-head="Address">
+        {addrs.length === 0 ? '–' : addrs.map((addr) => <div key={addr}>{addr}</div>)}
+      </td>
       <Arbiter copies={copies} />
       <LastMove name={name} copies={copies} />
-      <td>
-        {drill === null ? '–' : <Time at={drill.beganWallMs} />}
-        {drill !== null && (
+      {drill === null ? (
+        <None />
+      ) : (
+        <td data-head="Last drill">
+          <Time at={drill.beganWallMs} />
           <small class={drill.outcome === 'failed' ? 'fault' : ''}>{drillWords(drill)}</small>
-        )}
-      </td>
+        </td>
+      )}
       <LatestBackup name={name} copies={copies} />
     </tr>
   );
@@ -94,11 +98,17 @@ function LatestBackup({ name, copies }: { readonly name: string; readonly copies
   const status = backupsOf(copies)?.status;
   const href = link('modules', name, 'backups');
   if (status === undefined) {
-    return <td>{copies[0]?.mode === 'mirror' ? <a href={href}>Not set up</a> : '–'}</td>;
+    return copies[0]?.mode === 'mirror' ? (
+      <td data-head="Latest backup">
+        <a href={href}>Not set up</a>
+      </td>
+    ) : (
+      <None />
+    );
   }
   const { latest, isOverdue, failure, lastProof, lastPassedProof } = status;
   return (
-    <td>
+    <td data-head="Latest backup">
       <a href={href}>{latest === null ? 'None yet' : <Ago at={latest.wallMs} />}</a>
       {isOverdue && <small class="fault">Overdue</small>}
       {failure !== null && <small class="fault">Last attempt failed</small>}
@@ -114,6 +124,9 @@ function LatestBackup({ name, copies }: { readonly name: string; readonly copies
     </td>
   );
 }
+
+/** On a narrow screen, only the cells with `data-head` are shown, one below the other. */
+const None = () => <td>–</td>;
 
 function Ago({ at }: { readonly at: number }) {
   return <>{duration(Math.max(1000, useNow() - at))} ago</>;
@@ -132,9 +145,10 @@ function Arbiter({ copies }: { readonly copies: Copies }) {
   const lost = [
     ...new Set([...seenAs('silent', 'bad'), ...risks.flatMap(({ node }) => node ?? [])]),
   ].sort();
+  if (all.length === 0 && lost.length === 0) return <None />;
   return (
-    <td>
-      {all[0]?.text ?? '–'}
+    <td data-head="Arbiter">
+      {all[0]?.text}
       {lost.length > 0 ? (
         <small class="fault">{list(lost)} cannot use it</small>
       ) : (
@@ -146,9 +160,9 @@ function Arbiter({ copies }: { readonly copies: Copies }) {
 
 function LastMove({ name, copies }: { readonly name: string; readonly copies: Copies }) {
   const move = useLastMove(name, copies);
-  if (!move) return <td>–</td>;
+  if (!move) return <None />;
   return (
-    <td>
+    <td data-head="Last move">
       <a href={link('modules', name, 'timeline')}>
         <Time at={move.wallMs} />
       </a>
