@@ -2,6 +2,7 @@
  * The one rule for colours: something is green only if no fault is known about it or about a part of it. A module on a
  * server has the worst tone of its state, its risks and its alerts. A server and a module have the worst of their cells.
  */
+import type { Alert } from '../contract/agent.ts';
 import type { ModuleSummary, ServerView } from '../contract/answers/overview.ts';
 import type { Tone } from './parts/state.tsx';
 import { plural } from './lib/text.ts';
@@ -15,6 +16,14 @@ export interface Standing {
 
 /** That a light module has no standby is its design, and no fault of a server. */
 const lightRisk = 'HF-RISK-005';
+
+/** An alert that belongs to no incident follows from a planned operation, and is no fault. */
+function faultsOf(summary: ServerView['summary']): readonly Alert[] {
+  const { alerts = [], incidents } = summary ?? {};
+  if (incidents === undefined) return alerts;
+  const folded = incidents.flatMap((incident) => [incident, ...incident.consequences]);
+  return alerts.filter(({ id }) => folded.some((alert) => alert.id === id));
+}
 
 export function standingOf(module: ModuleSummary, { node, summary }: ServerView): Standing {
   const [tone, meaning] = stateOf(module);
@@ -32,7 +41,7 @@ export function standingOf(module: ModuleSummary, { node, summary }: ServerView)
   );
   // The alert about the verdict is raised wherever the risk is seen, which need not be where it lies.
   const prefix = `module.${module.name}.`;
-  const alerts = (summary?.alerts ?? []).filter(
+  const alerts = faultsOf(summary).filter(
     ({ id }) => id.startsWith(prefix) && id !== `${prefix}risk`,
   );
   const [count, what] = open.length > 0 ? [open.length, 'risk'] : [alerts.length, 'alert'];
@@ -53,7 +62,7 @@ export function toneOfServer(server: ServerView): Tone {
   const isDeaf = summary.peers.some(({ lans }) => lans.some(({ up }) => !up));
   return worstOf([
     ...summary.modules.map((module) => standingOf(module, server).tone),
-    summary.alerts.length > 0 || isDeaf ? 'warn' : 'good',
+    faultsOf(summary).length > 0 || isDeaf ? 'warn' : 'good',
   ]);
 }
 

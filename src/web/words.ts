@@ -22,6 +22,8 @@ export interface Verdict {
   readonly mayServe?: true;
   /** Present if its states are fine, and only risks make it weak. */
   readonly risks?: 'open' | 'accepted';
+  /** With open risks: the sentence without the first of them. */
+  readonly where?: string;
 }
 
 /** The risk that a server cannot use the arbiter. */
@@ -225,7 +227,7 @@ export function verdictOf(module: string, servers: readonly ServerView[]): Verdi
   const risk = protection.risks.find(({ accepted }) => !accepted);
   if (risk === undefined)
     return { ...verdict('weak', `${where}, with accepted risks`), risks: 'accepted' };
-  return { ...verdict('weak', `${where}, but ${risk.text}`), risks: 'open' };
+  return { ...verdict('weak', `${where}, but ${risk.text}`), risks: 'open', where };
 }
 
 /** Returns what a serving module lacks, or an empty string. */

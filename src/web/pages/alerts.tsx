@@ -11,7 +11,7 @@ import { type Lists, usePolled } from '../lib/delivery.ts';
 import { allServers, answeredBy, answering } from '../lib/live.ts';
 import { may } from '../lib/session.ts';
 import { list } from '../lib/text.ts';
-import { AlertList, alertsOf } from '../parts/alerts.tsx';
+import { AlertList, clusterFaults } from '../parts/alerts.tsx';
 import { Missing } from '../parts/missing.tsx';
 import { ErrorNotice, Notice, RecordText } from '../parts/notice.tsx';
 import { Untold } from '../parts/untold.tsx';
@@ -25,7 +25,7 @@ import '../styles/lists.css';
 
 export function Alerts() {
   const servers = allServers();
-  const alerts = alertsOf(servers);
+  const alerts = clusterFaults();
   const silent = servers.filter(({ error }) => error !== null).map(({ node }) => node);
   const [round, setRound] = useState(0);
   const { answers: lists, errors } = usePolled<Listed>('/alerts', round);

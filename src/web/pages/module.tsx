@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { allServers, cell, names } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
+import { AlertList, clusterFaults, concerns } from '../parts/alerts.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Mark } from '../parts/state.tsx';
 import { toneOfModule } from '../tones.ts';
@@ -42,6 +43,9 @@ export function ModulePage({
   }
   const judged = verdictOf(name, servers);
   const tone = toneOfModule(judged, servers);
+  const faults = clusterFaults().filter((fault) => concerns(fault, name));
+  // The first risk may be a mere consequence of an incident.
+  const text = (faults.length > 0 ? judged.where : undefined) ?? judged.text;
   const verdict = protectionOf(name, servers)?.verdict;
   const { mode = '', float } = cell(name, having[0] ?? '').value ?? {};
   const kind = float ? 'floating address' : mode === 'light' ? 'watched' : mode;
@@ -53,10 +57,15 @@ export function ModulePage({
           <h1 tabIndex={-1}>{name}</h1>
           <p>
             {verdict !== undefined && <b>{verdictWords[verdict]}. </b>}
-            {marked(upper(judged.text))} <span class="muted">{upper(kind)}</span>
+            {marked(upper(text))} <span class="muted">{upper(kind)}</span>
           </p>
         </div>
       </header>
+      {faults.length > 0 && (
+        <section aria-label={`Alerts of ${name}`}>
+          <AlertList alerts={faults} />
+        </section>
+      )}
       <nav class="tabs" aria-label={`Pages of ${name}`}>
         {tabs
           .filter(([path]) => path !== 'config' || may('admin'))

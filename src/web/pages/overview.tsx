@@ -17,7 +17,7 @@ import {
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { plural } from '../lib/text.ts';
-import { AlertList, alertsOf } from '../parts/alerts.tsx';
+import { AlertList, clusterFaults, concerns } from '../parts/alerts.tsx';
 import { Evacuate } from '../parts/evacuate.tsx';
 import { marked } from '../parts/notice.tsx';
 import { ProtectionTable } from '../parts/protection-table.tsx';
@@ -51,7 +51,12 @@ export function Overview() {
 
 function Headline() {
   const servers = allServers();
-  const { more, ...verdict } = headline(moduleNames.value, servers);
+  const verdict = headline(moduleNames.value, servers);
+  // An incident names the cause, whereas these lines could name a mere consequence before it.
+  const shown = clusterFaults().slice(0, mostAlerts);
+  const more = verdict.more.filter(
+    ({ module, health }) => health === 'down' || !shown.some((fault) => concerns(fault, module)),
+  );
   const { tone, text: title } = wholeOf(verdict, servers);
   return (
     <header class={`headline ${tone}`}>
@@ -84,10 +89,11 @@ function Unheard() {
   );
 }
 
-const mostAlerts = 5;
+/** More would push the modules off the screen. */
+const mostAlerts = 3;
 
 function Alerts() {
-  const alerts = alertsOf(allServers());
+  const alerts = clusterFaults();
   if (alerts.length === 0) return null;
   return (
     <section aria-labelledby="alerts">

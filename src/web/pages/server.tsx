@@ -34,7 +34,7 @@ export function ServerPage({
     );
   }
   const { error, summary, trueAtMs } = state;
-  const alerts = alertsOf([{ ...state, error: null }]);
+  const alerts = alertsOf([state]);
   return (
     <>
       <header class="headline">

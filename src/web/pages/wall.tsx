@@ -1,7 +1,7 @@
 /** States in large letters, for a screen on a wall that nobody touches. */
 import { useEffect, useState } from 'preact/hooks';
 import { allServers, moduleNames } from '../lib/live.ts';
-import { alertsOf } from '../parts/alerts.tsx';
+import { clusterFaults, faultText } from '../parts/alerts.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Mark } from '../parts/state.tsx';
 import { toneOfModule, wholeOf } from '../tones.ts';
@@ -22,7 +22,7 @@ export function Wall() {
   }, []);
   const servers = allServers();
   const { tone, text: title } = wholeOf(headline(moduleNames.value, servers), servers);
-  const alerts = alertsOf(servers);
+  const alerts = clusterFaults();
   return (
     <div class="wall">
       <header class={tone}>
@@ -43,10 +43,10 @@ export function Wall() {
           );
         })}
       </ul>
-      {alerts.slice(0, 3).map(({ id, message, nodes }) => (
-        <p key={`${id} ${message}`} class="alert">
+      {alerts.slice(0, 3).map(({ key, text, nodes }) => (
+        <p key={key} class="alert">
           {nodes.length > 0 && `${nodes.join(', ')}: `}
-          {marked(upper(message))}
+          {faultText(text)}
         </p>
       ))}
       <p class="leave">

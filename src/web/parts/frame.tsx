@@ -8,7 +8,7 @@ import { link, place } from '../lib/route.ts';
 import { logOut, may, session } from '../lib/session.ts';
 import { toneOfModule } from '../tones.ts';
 import { verdictOf } from '../words.ts';
-import { alertsOf } from './alerts.tsx';
+import { clusterFaults } from './alerts.tsx';
 import { Dialog } from './dialog.tsx';
 import { Menu } from './menu.tsx';
 import { Operations } from './operations.tsx';
@@ -107,7 +107,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
   const close = (): void => {
     dialog.value = null;
   };
-  const alerts = alertsOf(allServers()).length;
+  const alerts = clusterFaults().length;
   const navigation = (
     <>
       <nav aria-label="Pages">

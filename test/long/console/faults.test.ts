@@ -12,7 +12,7 @@ import { assertLooksWell } from '../../support/console/looks.ts';
 import { accept, Visitor } from '../../support/console/visitor.ts';
 import { dir, Pair } from '../../support/lab/pair-support.ts';
 import { mountDisk } from '../../support/lab/rows/disks.ts';
-import { onAll, skip } from '../../support/lab/support.ts';
+import { eventually, onAll, skip } from '../../support/lab/support.ts';
 
 /** The farm starts its application through this link, so that a test can take it away from one server. */
 const farmTool = '/run/farm-tool';
@@ -34,6 +34,7 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
   const server = (node: string) => page.locator(`.servers a[href$="/${node}"]`);
   const marked = (where: ReturnType<typeof card>, tones: string) =>
     where.locator(`.mark:is(${tones})`).first().waitFor();
+  const incidents = () => page.locator('.alerts > li');
   const fault = '.warn, .bad';
 
   async function allIsWell(): Promise<void> {
@@ -41,9 +42,13 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     await page.getByRole('heading', { name: 'Everything is protected', exact: true }).waitFor();
   }
 
-  /** Waits for an incident about the cause, and looks at the overview and at the page of a module. */
+  /** Waits for a single incident about the cause, and looks at the overview and at the page of a module. */
   async function look(name: string, cause: RegExp, module: string): Promise<void> {
-    await page.locator('.alerts > li').filter({ hasText: cause }).first().waitFor();
+    await page.locator('.cause').filter({ hasText: cause }).first().waitFor();
+    await eventually('one incident', async () => (await incidents().count()) === 1 || null, 90_000);
+    assert.match(await incidents().innerText(), /Next step: \S/);
+    // The modules begin on the first screen of a desktop.
+    assert.ok(((await page.locator('.matrix').boundingBox())?.y ?? Infinity) < 600);
     assert.equal(await page.locator('.headline > .mark.good').count(), 0);
     await assertLooksWell(page, `${name}-overview`);
     await go(`modules/${module}`);
@@ -125,7 +130,11 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     for (const module of ['db', 'front', 'web']) await marked(cell(module, 's1'), fault);
     await marked(server('s1'), '.bad');
     await page.getByText('Moved from s1 to s2').waitFor();
+    await incidents().locator('details', { hasText: 'the arbiter cannot be used' }).waitFor();
+    assert.doesNotMatch(await page.innerText('main > .headline'), /arbiter/);
     await look('cable', /link/, 'front');
+    await page.getByText(/\d+ consequences/).click();
+    await page.getByText('the arbiter cannot be used').first().waitFor();
     await page.locator('.last-move').getByText('moved from s1 to s2').waitFor();
     await go('modules/db');
     await page.locator('.last-move').getByText('s2 took over from s1').waitFor();

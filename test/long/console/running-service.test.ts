@@ -141,8 +141,9 @@ describe('running services in the console', {
     await shows(`Is held by ${other.name}`);
     assert.equal(await pageAt(world.witness, vip), other.name);
     await sh(other, 'systemctl stop nginx');
+    await shows(`Is held by ${holder}, but ${other.name} cannot take over`);
     await visit('');
-    await shows(`is held by ${holder}, but ${other.name} cannot take over`);
+    await shows('Cannot take over', page.locator('.matrix'));
     await assertLooksWell(page, 'float/overview');
   });
 

@@ -175,6 +175,53 @@ describe('the page of the console', { timeout: 120_000 }, () => {
     stand.showAll(smallOverview(false));
   });
 
+  test('folds the consequences of an incident, and still shows the alerts of an older server', async () => {
+    const nodes = ['db1', 'db2'];
+    const alert = (id: string, message: string) =>
+      ({ id, message, severity: 'warning', sinceWallMs: 1 }) as const;
+    const reported = ({ message: text, ...one }: ReturnType<typeof alert>, node: string) => ({
+      ...one,
+      text,
+      node,
+      key: `${node}/${one.id}`,
+      code: 'HF-ALERT-224',
+      module: null,
+    });
+    const [cause, effect] = [alert('link', 'eth0 has no link'), alert('lan', 'front is down')];
+    const incident = {
+      ...reported(cause, 'db1'),
+      impact: 'Clients notice nothing.',
+      hint: 'Check the cable.',
+      consequences: [reported(effect, 'db2')],
+    };
+    const modules = [moduleOf('mail', {})];
+    const planned = alert('module.mail.maintenance', 'this was planned');
+    const newer = { alerts: [cause, planned], incidents: [incident] };
+    const older = { alerts: [effect, alert('clock', 'the clock is wrong')] };
+    stand.showAll(
+      overviewOf(
+        [newer, older].map((own, id) =>
+          viewOf(`db${id + 1}`, id, summaryOf(`db${id + 1}`, modules, nodes, own)),
+        ),
+      ),
+    );
+    const page = await browser.newPage();
+    await open(page, '');
+    assert.deepEqual(await page.locator('.cause').allInnerTexts(), [
+      'Eth0 has no link.',
+      'The clock is wrong.',
+    ]);
+    assert.equal(await page.getByText('front is down').isVisible(), false);
+    await page.getByText('1 consequence').click();
+    await page.getByText('front is down').waitFor();
+    // The module works, but its servers have faults.
+    assert.equal(await page.locator('.matrix .mark.good').count(), 2);
+    assert.equal(await page.locator(':is(.headline, .servers) .mark.good').count(), 0);
+    await assertLooksWell(page, 'incident');
+    await page.close();
+    stand.showAll(smallOverview(false));
+  });
+
   test('shows how far the first copy of a service is, and admits it if the order is forgotten', async (t) => {
     const copy = { sentBytes: 1, leftBytes: 3 };
     const own = await openStand(smallOverview(true), {
