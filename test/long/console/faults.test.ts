@@ -149,6 +149,9 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     await look('arbiter', /arbiter/, 'db');
     const code = page.getByRole('link', { name: 'HF-RISK-014' }).first();
     assert.equal(await code.getAttribute('href'), 'manual/reference/errors.html#hf-risk-014');
+    const [manual] = await Promise.all([page.context().waitForEvent('page'), code.click()]);
+    await manual.locator('#hf-risk-014').waitFor();
+    await manual.close();
   });
 
   test('a farm that no client reaches has no green share', async (t) => {
@@ -159,7 +162,7 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     t.after(() => nft('delete table inet shut'));
     await page.getByRole('heading', { name: 'web serves nobody' }).waitFor();
     await onAll(['s1', 's2'], (node) => marked(cell('web', node), '.bad'));
-    await look('firewall', /web/, 'web');
+    await look('firewall', /cannot connect to port 3080/, 'web');
   });
 
   test('an application that fails on one server is red there', async (t) => {
