@@ -5,9 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Host } from '../../../src/lab/host.ts';
 import { consequencesMs, testIncidents } from '../../support/lab/incidents.ts';
 import { said } from '../../support/lab/protect.ts';
-import { runWitness, sh } from '../../support/lab/spoiled/world.ts';
+import { sh } from '../../support/lab/spoiled/world.ts';
 
 const postgres = '/usr/lib/postgresql/*/bin/postgres';
+const breakPostgres = (host: Host) => sh(host, `chmod -x ${postgres}; pkill -9 postgres`);
+const mendPostgres = (host: Host) => sh(host, `chmod +x ${postgres}; holdfast start -m db`);
 const breakNginx = (host: Host) => sh(host, 'chmod -x /usr/sbin/nginx; pkill -9 nginx');
 const mendNginx = (host: Host) => sh(host, 'chmod +x /usr/sbin/nginx; holdfast restart -m web');
 
@@ -24,8 +26,8 @@ testIncidents(
     {
       name: 'PostgreSQL dies on the primary, and cannot start there',
       on: 'primary',
-      begin: (_, host) => sh(host, `chmod -x ${postgres}; pkill -9 postgres`),
-      end: (_, host) => sh(host, `chmod +x ${postgres}; holdfast start -m db`),
+      begin: (_, host) => breakPostgres(host),
+      end: (_, host) => mendPostgres(host),
       cause: /the application of db has failed on HOST/,
       says: /db: s\d handed the service over/,
     },
@@ -39,24 +41,22 @@ testIncidents(
     },
   ],
   (world) => {
-    test('two unrelated faults are two incidents', async (t) => {
+    test('two unrelated faults are two incidents, even on one server', async (t) => {
+      const host = world.primary;
       world.hook.length = 0;
-      await Promise.all([
-        breakNginx(world.standby),
-        sh(world.witness, 'kill -9 $(cat /run/witness.pid)'),
-      ]);
+      await Promise.all([breakNginx(host), breakPostgres(host)]);
       await sleep(consequencesMs);
       await world.until(async () => assert.equal(world.chat.length, 2));
       assert.equal((await world.status()).incidents?.length, 2);
-      await world.assertNoneIsLost(world.standby);
-      await Promise.all([mendNginx(world.standby), sh(world.witness, runWitness)]);
+      await world.assertNoneIsLost(host);
+      await Promise.all([mendNginx(host), mendPostgres(host)]);
       const heads = (await world.settled(t)).map((text) =>
-        /(Critical|Resolved): .*?(web has failed|arbiter)/.exec(text)?.slice(1).join(' '),
+        /(Critical|Resolved): .*?(\w+ has failed)/.exec(text)?.slice(1).join(' '),
       );
       assert.deepEqual(heads.toSorted(), [
-        'Critical arbiter',
+        'Critical db has failed',
         'Critical web has failed',
-        'Resolved arbiter',
+        'Resolved db has failed',
         'Resolved web has failed',
       ]);
     });

@@ -34,9 +34,13 @@ testIncidents(
     {
       name: 'the witness dies',
       on: 'standby',
-      begin: ({ witness }) => sh(witness, 'kill -9 $(cat /run/witness.pid)'),
+      // A mirror at rest asks its arbiter only during an inspection, so this does not wait for the next one.
+      begin: async (world) => {
+        await sh(world.witness, 'kill -9 $(cat /run/witness.pid)');
+        await world.inspected();
+      },
       end: ({ witness }) => sh(witness, runWitness),
-      cause: /db: the arbiter cannot be used/,
+      cause: /db is at risk: s\d cannot use the arbiter/,
       says: /Clients of db are served/,
     },
   ],

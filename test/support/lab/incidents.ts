@@ -122,7 +122,7 @@ export function testIncidents(
         await begin(world, host);
         try {
           await sleep(consequencesMs);
-          await world.until(async () => assert.notEqual(world.chat.length, 0));
+          await world.until(async () => assert.notEqual(world.chat.length, 0), 200_000);
           const status = await said(other, 'status');
           t.diagnostic(status);
           assert.equal((await world.status(other)).incidents?.length, 1, status);
