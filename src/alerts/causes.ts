@@ -101,7 +101,15 @@ const rules: readonly Rule[] = [
   },
   {
     // A repair comes whenever it comes.
-    causes: [...cableFaults, ...lostServers, 'lanDown', ...diskFaults, ...broken, 'peer'],
+    causes: [
+      ...cableFaults,
+      ...lostServers,
+      'lanDown',
+      ...diskFaults,
+      ...broken,
+      'peer',
+      'monitor',
+    ],
     effects: ['resynced', 'restarted'],
     holds: (cause, effect) =>
       nameOf(effect) === 'resynced'
@@ -110,10 +118,13 @@ const rules: readonly Rule[] = [
   },
   { causes: ['arbiter'], effects: ['arbiter'], holds: after },
   {
-    causes: ['arbiter', 'delivery', 'risk'],
+    causes: ['arbiter', 'monitor', 'busy', 'delivery', 'risk'],
     effects: ['delivery', 'risk', 'refused', 'lease'],
     holds: (cause, effect) =>
-      inModule(cause, effect) && after(cause, effect) && cause.severity === 'critical',
+      inModule(cause, effect) &&
+      after(cause, effect) &&
+      (cause.severity === 'critical' ||
+        (onServer(cause, effect) && nameOf(cause) !== 'risk' && nameOf(effect) === 'delivery')),
   },
 ];
 

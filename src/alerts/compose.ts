@@ -273,10 +273,8 @@ export class Composer {
     if (sent === undefined) return waitedMs < patienceMs && !this.#isSilenced(cause) ? people : [];
     const { keys = [], down = [] } = sent.told ?? {};
     const isDown = this.#now.impactOf?.([fact]).down.some((name) => !down.includes(name));
-    const isWorse =
-      rankOf(fact) > rankOf(sent.fact) ||
-      isAlert(fact.id, 'takeover', 'refused') ||
-      isDown === true;
+    const isGraver = rankOf(fact) > rankOf(sent.fact) && !down.includes(fact.module ?? '');
+    const isWorse = isGraver || isDown === true || isAlert(fact.id, 'takeover', 'refused');
     // Whatever makes an incident worse than its message has said is news.
     if (isWorse && !keys.includes(fact.key)) return [];
     return people.filter((name) => sent.to.includes(name));
@@ -328,9 +326,18 @@ export class Composer {
 
   #waitMs(fact: Fact, isOver: boolean): number {
     const isBusy = this.#now.isBusy || this.#present.some(({ word }) => word.isBusy);
-    const awaitsOutcome = !isOver && (isStory(fact) ? isBusy : this.#isUnfolding(fact));
+    const awaitsOutcome =
+      !isOver && (isStory(fact) ? isBusy || this.#hasJustMoved(fact) : this.#isUnfolding(fact));
     const holdMs = Math.max(awaitsOutcome ? patienceMs : 0, this.#holdMs(fact));
     return holdMs + (this.#isSecond(fact) ? patienceMs : 0);
+  }
+
+  /** The verdict, from which a message tells what clients notice, follows a takeover a moment later. */
+  #hasJustMoved(story: Fact): boolean {
+    return this.#partsOf(story).some(
+      ({ id, sinceWallMs }) =>
+        isAlert(id, 'takeover') && this.#now.wallMs - sinceWallMs < sharedHoldMs,
+    );
   }
 
   /** Returns true while a mirror moves because of a fault, or a consequence has only just appeared. */
@@ -341,9 +348,7 @@ export class Composer {
     const hasMoved = (module: string | null): boolean =>
       all.some((one) => one.module === module && isAmong(one, ['takeover', 'handover', 'refused']));
     return all.some((one) =>
-      isAlert(one.id, 'failed')
-        ? !hasMoved(one.module)
-        : !kindOf(one.id).isNotice && wallMs - one.sinceWallMs < shortHoldMs,
+      isAlert(one.id, 'failed') ? !hasMoved(one.module) : wallMs - one.sinceWallMs < shortHoldMs,
     );
   }
 

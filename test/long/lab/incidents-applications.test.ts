@@ -11,7 +11,7 @@ const postgres = '/usr/lib/postgresql/*/bin/postgres';
 const breakPostgres = (host: Host) => sh(host, `chmod -x ${postgres}; pkill -9 postgres`);
 const mendPostgres = (host: Host) => sh(host, `chmod +x ${postgres}; holdfast start -m db`);
 const breakNginx = (host: Host) => sh(host, 'chmod -x /usr/sbin/nginx; pkill -9 nginx');
-const mendNginx = (host: Host) => sh(host, 'chmod +x /usr/sbin/nginx; holdfast restart -m web');
+const mendNginx = (host: Host) => sh(host, 'chmod +x /usr/sbin/nginx');
 
 testIncidents(
   [
@@ -29,14 +29,15 @@ testIncidents(
       begin: (_, host) => breakPostgres(host),
       end: (_, host) => mendPostgres(host),
       cause: /the application of db has failed on HOST/,
-      says: /db: s\d handed the service over/,
+      says: /Clients of db are served[^]*db: s\d handed the service over/,
     },
     {
       name: 'somebody stops PostgreSQL with systemctl',
       on: 'primary',
       begin: (_, host) => sh(host, 'systemctl stop postgresql'),
       end: (_, host) => sh(host, 'systemctl start postgresql'),
-      cause: /postgresql/,
+      isBrief: true,
+      cause: /it was stopped with systemctl/,
       says: /Clients of db get no answer/,
     },
   ],
@@ -64,7 +65,7 @@ testIncidents(
     test('planned work wakes nobody, even if an evacuated server is switched off', async (t) => {
       world.hook.length = 0;
       const { primary, standby } = world;
-      await sh(primary, 'holdfast swap db; holdfast swap front; holdfast restart -m web');
+      await sh(primary, 'holdfast swap db; holdfast swap shop; holdfast restart -m web');
       await sh(primary, 'holdfast maintenance on web; sleep 12; holdfast maintenance off web');
       await sh(standby, `holdfast evacuate ${standby.name}`);
       await sleep(consequencesMs);

@@ -12,7 +12,7 @@ testIncidents([
     begin: ({ lab }, host) => lab.unplug(host.name, 0),
     end: heal,
     cause: /HOST.* no link on eth0/,
-    says: /Clients of db, front and web are served[^]*db: s\d took over/,
+    says: /Clients of db, shop and web are served[^]*db: s\d took over/,
   },
   {
     name: 'the cable to the other server and to the witness is pulled from the primary',

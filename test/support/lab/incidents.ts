@@ -1,4 +1,4 @@
-/** Two servers with PostgreSQL, an nginx farm and a floating address, whose alerts reach a chat and a program. */
+/** Two servers with PostgreSQL, an nginx farm and a second mirror, whose alerts reach a chat and a program. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,7 +10,7 @@ import { onDisk, ProtectWorld, said } from './protect.ts';
 import { sh } from './spoiled/world.ts';
 import { lacksForSystemd } from './systemd-host.ts';
 
-export const skip = lacksForSystemd('postgresql', 'nginx');
+export const skip = lacksForSystemd('postgresql', 'nginx', 'busybox-static');
 /** The slowest consequence is a failed path probe, which is an alert after 20 s and a message 10 s later. */
 export const consequencesMs = 40_000;
 const calmMs = 15_000;
@@ -27,7 +27,8 @@ export class IncidentWorld extends ProtectWorld {
       pg_conftool set listen_addresses '*'; systemctl enable postgresql nginx; systemctl restart postgresql nginx`);
     assert.match(await this.protect('postgresql -m db', 1), /db is protected/);
     assert.match(await this.protect('nginx -m web', 2), /web is protected/);
-    await sh(this.primary, 'holdfast float 10.50.1.3 -m front');
+    await this.webServer('shop', 8080);
+    assert.match(await this.protect('shop', 3), /shop is protected/);
     await this.whole();
   }
 
@@ -58,15 +59,18 @@ export class IncidentWorld extends ProtectWorld {
     return this.chat.splice(0);
   }
 
-  said(command: string): Promise<string> {
-    return said(this.primary, command);
-  }
-
   /** Boots a server that has lost its power. */
   async boot(host: Host): Promise<void> {
     await host.boot();
     await sh(host, 'mount -a');
     await host.startAgent();
+  }
+
+  async assertOneIncident(host: Host, headline: RegExp): Promise<void> {
+    const status = await said(host, 'status');
+    assert.equal((await this.status(host)).incidents?.length, 1, status);
+    assert.match(status.split('\n')[2] ?? '', headline);
+    await this.assertNoneIsLost(host);
   }
 
   /** Asserts that each alert of a server is in an incident, and that the program has got it with its cause. */
@@ -96,6 +100,8 @@ export interface Fault {
   readonly on: 'primary' | 'standby';
   readonly begin: (world: IncidentWorld, host: Host) => Promise<unknown>;
   readonly end: (world: IncidentWorld, host: Host) => Promise<unknown>;
+  /** True if Holdfast repairs it before the slowest consequence would show. */
+  readonly isBrief?: true;
   /** The first line of the message, in which HOST stands for the name of that server. */
   readonly cause: RegExp;
   /** What the rest of the message must say. */
@@ -112,7 +118,7 @@ export function testIncidents(
     before(() => world.open());
     after(() => world.down());
 
-    for (const { name, on, begin, end, cause, says } of faults) {
+    for (const { name, on, begin, end, isBrief, cause, says } of faults) {
       test(name, async (t) => {
         const host = world[on];
         const other = on === 'primary' ? world.standby : world.primary;
@@ -123,11 +129,7 @@ export function testIncidents(
         try {
           await sleep(consequencesMs);
           await world.until(async () => assert.notEqual(world.chat.length, 0), 200_000);
-          const status = await said(other, 'status');
-          t.diagnostic(status);
-          assert.equal((await world.status(other)).incidents?.length, 1, status);
-          assert.match(status.split('\n')[2] ?? '', headline);
-          await world.assertNoneIsLost(other);
+          if (!isBrief) await world.assertOneIncident(other, headline);
         } finally {
           await end(world, host);
           messages = await world.settled(t);
