@@ -98,10 +98,10 @@ function Alerts() {
   return (
     <section aria-labelledby="alerts">
       <h2 id="alerts">Alerts</h2>
-      <AlertList alerts={alerts.slice(0, mostAlerts)} />
-      {alerts.length > mostAlerts && (
+      <AlertList alerts={alerts.slice(0, mostAlerts)} whole={1} />
+      {alerts.length > 1 && (
         <p>
-          <a href={link('alerts')}>All {alerts.length} alerts</a>
+          <a href={link('alerts')}>All {alerts.length} alerts in full</a>
         </p>
       )}
     </section>

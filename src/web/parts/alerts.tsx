@@ -100,16 +100,26 @@ function Source({ fault }: { readonly fault: Fault }) {
   );
 }
 
-export function AlertList({ alerts }: { readonly alerts: readonly Fault[] }) {
+/** A cause with long commands or the output of a script would be hard to read in bold. */
+const boldMax = 160;
+
+/** `whole` is the number of faults that are shown completely. Of the others, only the beginning of the cause is. */
+export function AlertList({
+  alerts,
+  whole = Infinity,
+}: {
+  readonly alerts: readonly Fault[];
+  readonly whole?: number;
+}) {
   return (
     <ul class="alerts">
-      {alerts.map((fault) => {
+      {alerts.map((fault, at) => {
         const { key, text, severity, impact = '', hint = '', consequences = [] } = fault;
         return (
-          <li key={key} class={severity}>
+          <li key={key} class={at < whole ? severity : `${severity} brief`}>
             <Mark tone={severity === 'critical' ? 'bad' : 'warn'} label={severity} />
             <div>
-              <p class="cause">{faultText(text)}</p>
+              <p class={text.length > boldMax ? 'cause long' : 'cause'}>{faultText(text)}</p>
               {impact !== '' && <p>{marked(upper(impact))}</p>}
               {hint !== '' && (
                 <p>

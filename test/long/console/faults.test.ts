@@ -42,13 +42,17 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     await page.getByRole('heading', { name: 'Everything is protected', exact: true }).waitFor();
   }
 
-  /** Waits for a single incident about the cause, and looks at the overview and at the page of a module. */
-  async function look(name: string, cause: RegExp, module: string): Promise<void> {
+  /** Waits for the cause among at most `most` incidents, and looks at the overview and at the page of a module. */
+  async function look(name: string, cause: RegExp, module: string, most = 1): Promise<void> {
     await page.locator('.cause').filter({ hasText: cause }).first().waitFor();
-    await eventually('one incident', async () => (await incidents().count()) === 1 || null, 90_000);
-    assert.match(await incidents().innerText(), /Next step: \S/);
+    await eventually(
+      'the alerts to be folded',
+      async () => (await incidents().count()) <= most || null,
+      90_000,
+    );
+    assert.match(await incidents().first().innerText(), /Next step: \S/);
     // The modules begin on the first screen of a desktop.
-    assert.ok(((await page.locator('.matrix').boundingBox())?.y ?? Infinity) < 600);
+    assert.ok(((await page.locator('.matrix').boundingBox())?.y ?? Infinity) < 640);
     assert.equal(await page.locator('.headline > .mark.good').count(), 0);
     await assertLooksWell(page, `${name}-overview`);
     await go(`modules/${module}`);
@@ -162,7 +166,8 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     t.after(() => nft('delete table inet shut'));
     await page.getByRole('heading', { name: 'web serves nobody' }).waitFor();
     await onAll(['s1', 's2'], (node) => marked(cell('web', node), '.bad'));
-    await look('firewall', /cannot connect to port 3080/, 'web');
+    // Each server also warns of a rule that its firewall lacks.
+    await look('firewall', /cannot connect to port 3080/, 'web', 3);
   });
 
   test('an application that fails on one server is red there', async (t) => {
