@@ -198,7 +198,9 @@ class Trial {
 
   async replace(): Promise<void> {
     await this.#inspect();
-    await this.#watch.run('holdfast checker off app');
+    // A rehearsal on the standby would start the unit without a control, and Debian's unit of PostgreSQL follows links as root.
+    const hosts = this.#row.mode === 'mirror' ? ' -H s1,s2' : '';
+    await this.#watch.run(`holdfast maintenance on app${hosts}`);
     const owned = await this.#watch.owned();
     // A script ends at the first file that it cannot use, and would never reach the others.
     const named = this.#words.flatMap((word) =>
