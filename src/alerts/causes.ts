@@ -3,7 +3,7 @@
  * know is an incident of its own.
  */
 import { parseAlertId } from '../messages/alert-ids.ts';
-import type { AlertName } from '../messages/alert-kinds.ts';
+import { type AlertName, alertKinds } from '../messages/alert-kinds.ts';
 import type { Fact } from './forms.ts';
 
 interface Rule {
@@ -44,6 +44,10 @@ const [unreachable, unstored, broken, disturbed] = [
   ['local', 'engine', 'vip', 'duplicate', 'bgpSession', 'offer', 'track', 'unfit', 'failing', 'failsOpen', 'ended', 'stopped', 'operator', 'start'],
   ['failed', 'takeover', 'rebalanced', 'handover', 'restarted', 'refused', 'peer', 'alone', 'lease', 'delivery', 'risk'],
 ] as const satisfies readonly (readonly AlertName[])[];
+
+const lasting = Object.entries(alertKinds).flatMap(([name, kind]) =>
+  'isNotice' in kind ? [] : (name as AlertName),
+);
 
 /** The deeper cause comes first. An alert never explains one that is a cause further up. */
 const rules: readonly Rule[] = [
@@ -125,6 +129,13 @@ const rules: readonly Rule[] = [
       after(cause, effect) &&
       (cause.severity === 'critical' ||
         (onServer(cause, effect) && nameOf(cause) !== 'risk' && nameOf(effect) === 'delivery')),
+  },
+  // Several servers report the same about a module.
+  {
+    causes: lasting,
+    effects: lasting,
+    holds: (cause, effect) =>
+      cause.module !== null && cause.id === effect.id && together(cause, effect),
   },
 ];
 

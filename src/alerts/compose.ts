@@ -16,7 +16,7 @@ import {
   togetherMs,
 } from './causes.ts';
 import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
-import { type Impact, leaderOf, wordsOf } from './incidents.ts';
+import { causeTextOf, type Impact, leaderOf, wordsOf } from './incidents.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
 import type { Message } from './message.ts';
 import { channelsFor, isForPeople, severities } from './routes.ts';
@@ -476,7 +476,7 @@ export class Composer {
       code: fact.code,
       severity: severities[worst] ?? fact.severity,
       module: (sent?.fact ?? lead).module,
-      text: wordsOf(fact).text.slice(0, sentenceChars),
+      text: causeTextOf(fact).slice(0, sentenceChars),
       impact: impact?.text,
       cause: this.#all.rootOf(fact)?.key,
       story: linesOf(others),

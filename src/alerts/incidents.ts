@@ -3,7 +3,7 @@ import type { ModuleStatus } from '../contract/agent.ts';
 import type { Incident, ReportedAlert } from '../contract/incident.ts';
 import { errorRegistry } from '../errors.ts';
 import { isAlert, parseAlertId } from '../messages/alert-ids.ts';
-import { type Causes, reporterOf } from './causes.ts';
+import { cableFaults, type Causes, isAmong, reporterOf } from './causes.ts';
 import type { Fact } from './forms.ts';
 
 export interface Impact {
@@ -25,6 +25,13 @@ export function wordsOf(fact: Fact): { readonly text: string; readonly hint: str
   const at = remedy === '' ? -1 : rest.lastIndexOf(`. ${remedy}`);
   if (at < 0) return { text: named(fact.text), hint: named(fact.hint) };
   return { text: named(`${rest.slice(0, at)} (${code})`), hint: named(rest.slice(at + 2)) };
+}
+
+/** A cable concerns all modules of its server, whichever of them has noticed it first. */
+export function causeTextOf(cause: Fact): string {
+  const { text } = wordsOf(cause);
+  const prefix = `${cause.module}: `;
+  return isAmong(cause, cableFaults) && text.startsWith(prefix) ? text.slice(prefix.length) : text;
 }
 
 /** Returns the fact whose next step counts. Getting a service back comes before the repair of the cause. */
@@ -94,6 +101,7 @@ export function incidentsOf(
       const all = [cause, ...consequences];
       return {
         ...reported(cause),
+        text: causeTextOf(cause),
         severity: all.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning',
         impact: impactOf(all, modules, node).text,
         hint: wordsOf(leaderOf(cause, consequences)).hint,

@@ -36,7 +36,7 @@ testIncidents(
       on: 'standby',
       // A mirror at rest asks its arbiter only during an inspection, so this does not wait for the next one.
       begin: async (world) => {
-        await sh(world.witness, 'kill -9 $(cat /run/witness.pid)');
+        await sh(world.witness, 'pkill -KILL -s $(cat /run/witness.pid)');
         await world.inspected();
       },
       end: ({ witness }) => sh(witness, runWitness),

@@ -600,6 +600,17 @@ describe('people', () => {
     });
   }
 
+  test('get one message if all servers of a farm report the same', () => {
+    const world = withChat();
+    for (const server of world.servers) server.raise('module.web.unhealthy');
+    for (const server of world.servers) server.raise('module.shop.firewall', 'warning');
+    world.pass(minute);
+    assert.deepEqual(read(world), [
+      'begin s0/module.web.unhealthy',
+      'begin s0/module.shop.firewall',
+    ]);
+  });
+
   test('are told of a consequence that outlasts its cause, and of its end', () => {
     const world = withChat();
     const [s0] = world.servers;
