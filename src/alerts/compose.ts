@@ -19,6 +19,7 @@ import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
 import { causeTextOf, type Impact, leaderOf, wordsOf } from './incidents.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
 import type { Message } from './message.ts';
+import { isPlanned, type PlannedWork } from './planned.ts';
 import { channelsFor, isForPeople, severities } from './routes.ts';
 import type { Reason, MessageKind } from '../contract/alert-delivery.ts';
 
@@ -46,7 +47,7 @@ export interface Situation {
   readonly isSilenced: (fact: Pick<Fact, 'key' | 'code'>) => boolean;
   newId(): string;
   /** The orders and the evacuation of this server. */
-  readonly work?: Pick<Word, 'planned' | 'evacuated'>;
+  readonly work?: PlannedWork;
   readonly impactOf?: (facts: readonly Fact[]) => Impact;
   /** Returns false until an alert that rests on a stored finding has been checked again. */
   readonly isConfirmed?: (fact: Fact) => boolean;
@@ -58,8 +59,6 @@ const sharedHoldMs = 1000;
 /** How long a server waits for the one that should send, and a message about a lost server for a takeover. */
 export const patienceMs = 30_000;
 const flapRepeatMs = 3600_000;
-/** What follows from an evacuation is reported after this time, because somebody may have forgotten to undo it. */
-const evacuationMs = 3600_000;
 const storyMax = 20;
 /** A word names at most so many alerts that have been sent. */
 export const sentMax = 80;
@@ -272,12 +271,13 @@ export class Composer {
     const sent = this.#sentAnywhere(cause);
     if (sent === undefined) return waitedMs < patienceMs && !this.#isSilenced(cause) ? people : [];
     const { keys = [], down = [] } = sent.told ?? {};
+    const covered = people.filter((name) => sent.to.includes(name));
+    if (keys.includes(fact.key)) return covered;
     const isDown = this.#now.impactOf?.([fact]).down.some((name) => !down.includes(name));
     const isGraver = rankOf(fact) > rankOf(sent.fact) && !down.includes(fact.module ?? '');
     const isWorse = isGraver || isDown === true || isAlert(fact.id, 'takeover', 'refused');
     // Whatever makes an incident worse than its message has said is news.
-    if (isWorse && !keys.includes(fact.key)) return [];
-    return people.filter((name) => sent.to.includes(name));
+    return isWorse ? [] : covered;
   }
 
   /** Returns true if people need no message about a notice, and the server that ends its cause has had time to note it. */
@@ -292,21 +292,13 @@ export class Composer {
     return !kindOf(fact.id).isNotice && !isAlert(fact.id, 'maintenance') && this.#isPlanned(fact);
   }
 
-  /** Returns true for what an order or an evacuation is expected to cause. */
   #isPlanned(fact: Fact): boolean {
-    const { wallMs, work, others } = this.#now;
-    const evacuations = [work, ...others.map(({ word }) => word)].flatMap((one) =>
-      wallMs - fact.sinceWallMs < evacuationMs ? (one?.evacuated ?? []) : [],
-    );
-    if (isAlert(fact.id, 'maintenance')) return true;
-    if (isStory(fact)) return evacuations.some(({ node }) => storyKeys(node).includes(fact.key));
-    const isExpected =
-      isAlert(fact.id, 'alone', 'handover', 'restarted', 'resynced') ||
-      (isAlert(fact.id, 'risk') && fact.severity !== 'critical');
-    if (!isExpected || fact.module === null) return false;
-    const ordered = [work, ...this.#present.map(({ word }) => word)].map((one) => one?.planned);
-    const lists = [...ordered, ...evacuations.map(({ modules }) => modules)];
-    return lists.some((modules) => modules?.includes(fact.module ?? ''));
+    const { wallMs, work = {}, others } = this.#now;
+    // The orders of a lost server have ended with it, but its evacuation lasts.
+    const theirs = others
+      .filter(({ isRemoved }) => !isRemoved)
+      .map(({ isLost, word }) => (isLost ? { evacuated: word.evacuated } : word));
+    return isPlanned(fact, [work, ...theirs], wallMs);
   }
 
   /** Returns the fact with its present sentence, or null if it is only known from a former agent. */

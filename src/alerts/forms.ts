@@ -128,8 +128,8 @@ export const Word = z.object({
   open: z.array(Fact).readonly().optional(),
   /** The modules on which it carries out an order, or has just done so. */
   planned: texts.optional(),
-  /** Its name and its modules that an evacuation has stopped. */
-  evacuated: z.object({ node: z.string(), modules: texts }).optional(),
+  /** Its name, the modules that an evacuation has stopped, and whether no other one runs there. */
+  evacuated: z.object({ node: z.string(), modules: texts, isIdle: z.boolean() }).optional(),
   /** True while a fault of its network keeps it from delivering. */
   isStranded: z.boolean().optional(),
   away: Away.optional(),

@@ -1,6 +1,6 @@
 /** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
 import { alertId, isAlert, type ModuleAlertName, parseAlertId } from '../../messages/alert-ids.ts';
-import type { Word } from '../../alerts/forms.ts';
+import type { PlannedWork } from '../../alerts/planned.ts';
 import type { RunningOperation } from '../../contract/running-operations.ts';
 import type { Severity } from '../../alerts/message.ts';
 import { type Takeover, takeoversOf } from '../../core/history/takeover-timing.ts';
@@ -96,11 +96,12 @@ export class Noteworthy {
   }
 
   /** Returns the planned work of this server, as the last look has found it. */
-  get work(): Pick<Word, 'planned' | 'evacuated'> {
+  get work(): PlannedWork {
     const modules = this.#modules.filter(({ evacuated }) => evacuated).map(({ name }) => name);
+    const isIdle = this.#modules.every(({ state }) => state === 'STOP');
     return {
       planned: [...this.#plannedUntil.keys()],
-      evacuated: modules.length > 0 ? { node: this.#ports.agent.node, modules } : undefined,
+      evacuated: modules.length > 0 ? { node: this.#ports.agent.node, modules, isIdle } : undefined,
     };
   }
 

@@ -678,13 +678,27 @@ describe('people', () => {
   test('hear of an evacuated server only if it stays away for an hour', () => {
     const world = withChat();
     const [s0, s1] = world.servers;
-    s0.work = { evacuated: { node: 's0', modules: ['db'] } };
+    s0.work = { evacuated: { node: 's0', modules: ['db'], isIdle: true } };
     world.pass(second);
     s1.raise('module.db.alone');
     world.lose(s0);
     assert.deepEqual(world.pass(58 * minute), []);
     world.pass(5 * minute);
     assert.deepEqual(read(world), ['begin s0/silent']);
+  });
+
+  test('hear at once of an evacuated server on which something still runs, or that was removed', () => {
+    for (const isRemoved of [false, true]) {
+      const world = withChat();
+      const [s0, s1] = world.servers;
+      s0.work = { evacuated: { node: 's0', modules: ['db'], isIdle: isRemoved } };
+      world.pass(second);
+      s0.isOn = false;
+      world.removed = isRemoved ? [0] : [];
+      s1.raise(isRemoved ? 'module.db.alone' : 'peer.0.silent');
+      world.pass(minute);
+      assert.deepEqual(read(world), [isRemoved ? 'begin s1/module.db.alone' : 'begin s0/silent']);
+    }
   });
 
   test('hear of a risk only if a new inspection still finds it', () => {
