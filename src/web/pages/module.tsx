@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { allServers, cell, names } from '../lib/live.ts';
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
-import { AlertList, clusterFaults, concerns } from '../parts/alerts.tsx';
+import { clusterFaults, concerns, FirstAlerts } from '../parts/alerts.tsx';
 import { marked, upper } from '../parts/notice.tsx';
 import { Mark } from '../parts/state.tsx';
 import { toneOfModule } from '../tones.ts';
@@ -63,7 +63,7 @@ export function ModulePage({
       </header>
       {faults.length > 0 && (
         <section aria-label={`Alerts of ${name}`}>
-          <AlertList alerts={faults} />
+          <FirstAlerts alerts={faults} />
         </section>
       )}
       <nav class="tabs" aria-label={`Pages of ${name}`}>

@@ -17,7 +17,7 @@ import {
 import { link } from '../lib/route.ts';
 import { may } from '../lib/session.ts';
 import { plural } from '../lib/text.ts';
-import { AlertList, clusterFaults, concerns } from '../parts/alerts.tsx';
+import { clusterFaults, concerns, FirstAlerts, mostAlerts } from '../parts/alerts.tsx';
 import { Evacuate } from '../parts/evacuate.tsx';
 import { marked } from '../parts/notice.tsx';
 import { ProtectionTable } from '../parts/protection-table.tsx';
@@ -89,21 +89,13 @@ function Unheard() {
   );
 }
 
-/** More would push the modules off the screen. */
-const mostAlerts = 3;
-
 function Alerts() {
   const alerts = clusterFaults();
   if (alerts.length === 0) return null;
   return (
     <section aria-labelledby="alerts">
       <h2 id="alerts">Alerts</h2>
-      <AlertList alerts={alerts.slice(0, mostAlerts)} whole={1} />
-      {alerts.length > 1 && (
-        <p>
-          <a href={link('alerts')}>All {alerts.length} alerts in full</a>
-        </p>
-      )}
+      <FirstAlerts alerts={alerts} />
     </section>
   );
 }

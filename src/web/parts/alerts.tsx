@@ -2,6 +2,7 @@
 import type { Alert } from '../../contract/agent.ts';
 import type { Incident } from '../../contract/incident.ts';
 import { allServers, answeredBy, server, type Server } from '../lib/live.ts';
+import { link } from '../lib/route.ts';
 import { plural } from '../lib/text.ts';
 import { Code, marked, upper } from './notice.tsx';
 import { Mark } from './state.tsx';
@@ -43,11 +44,21 @@ export function clusterFaults(): readonly Fault[] {
     const alerts = summary.alerts.filter(({ id }) => known.every((alert) => alert.id !== id));
     return { ...one, summary: { ...summary, alerts } };
   });
-  return [
-    ...unreported(servers),
-    ...(incidents ?? []).map((incident) => ({ ...incident, nodes: [incident.node] })),
-    ...alertsOf(unfolded),
-  ].sort((a, b) => rankOf(a) - rankOf(b));
+  return [...unreported(servers), ...merged(incidents ?? []), ...alertsOf(unfolded)].sort(
+    (a, b) => rankOf(a) - rankOf(b),
+  );
+}
+
+/** Servers may each report the same of themselves, which is shown once. */
+function merged(incidents: readonly Incident[]): readonly Fault[] {
+  const all = new Map<string, Fault>();
+  for (const incident of incidents) {
+    const { key, id, text, severity, node, consequences } = incident;
+    const name = consequences.length > 0 ? key : `${id} ${severity} ${text}`;
+    const same = all.get(name);
+    all.set(name, { ...(same ?? incident), nodes: [...(same?.nodes ?? []), node].sort() });
+  }
+  return [...all.values()];
 }
 
 const withConsequences = (incident: Incident) => [incident, ...incident.consequences];
@@ -145,5 +156,22 @@ export function AlertList({
         );
       })}
     </ul>
+  );
+}
+
+/** More would push the modules off the screen. */
+export const mostAlerts = 3;
+
+/** The gravest fault in full, and a line of the next ones. */
+export function FirstAlerts({ alerts }: { readonly alerts: readonly Fault[] }) {
+  return (
+    <>
+      <AlertList alerts={alerts.slice(0, mostAlerts)} whole={1} />
+      {alerts.length > 1 && (
+        <p>
+          <a href={link('alerts')}>All {alerts.length} alerts in full</a>
+        </p>
+      )}
+    </>
   );
 }

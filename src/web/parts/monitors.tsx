@@ -12,8 +12,6 @@ const states: Readonly<Record<string, readonly [Tone, string]>> = {
   down: ['bad', 'fails'],
   answered: ['good', 'succeeds'],
   failed: ['bad', 'fails'],
-  init: ['idle', 'has no result'],
-  unknown: ['idle', 'has no result'],
 };
 const eventsMax = 500;
 
@@ -63,7 +61,7 @@ export function Monitors({
       <h3>Monitors</h3>
       <ul aria-label={`Monitors on ${node}`}>
         {all.map(({ name, state, why, last, failed }) => {
-          const [tone, word] = states[state] ?? ['idle', state];
+          const [tone, word] = states[state] ?? ['idle', 'has no result'];
           return (
             <li key={name}>
               <Mark tone={tone} />
