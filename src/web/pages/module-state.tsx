@@ -18,7 +18,7 @@ import { Risks } from '../parts/risks.tsx';
 import { Running } from '../parts/running.tsx';
 import { Mark } from '../parts/state.tsx';
 import { Since, Time } from '../parts/time.tsx';
-import { loadOf, Space } from '../parts/usage.tsx';
+import { Space } from '../parts/usage.tsx';
 import { standingOf } from '../tones.ts';
 import { copiesOf, readinessWords } from '../words.ts';
 
@@ -162,12 +162,6 @@ function Facts({ name, node }: { readonly name: string; readonly node: string })
             </dd>
           </div>
         ))}
-        {usage !== undefined && (
-          <div>
-            <dt>Load</dt>
-            <dd>{loadOf(usage)}</dd>
-          </div>
-        )}
         {factsOf(status).map(([label, value]) => (
           <div key={label}>
             <dt>{label}</dt>

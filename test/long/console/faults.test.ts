@@ -56,8 +56,9 @@ describe('the console during faults', { skip, timeout: 900_000 }, () => {
     assert.equal(await page.locator('.headline > .mark.good').count(), 0);
     await assertLooksWell(page, `${name}-overview`);
     await go(`modules/${module}`);
-    await card(`${module} on s2`).getByText('Load').waitFor();
-    if (name !== 'server') await card(`${module} on s1`).getByText('Load').waitFor();
+    await card(`${module} on s2`).getByText('Space', { exact: true }).waitFor();
+    if (name !== 'server')
+      await card(`${module} on s1`).getByText('Space', { exact: true }).waitFor();
     await page.locator('.last-move', { hasText: '…' }).waitFor({ state: 'detached' });
     assert.equal(await page.locator('.headline > .mark.good').count(), 0);
     await assertLooksWell(page, `${name}-${module}`);
