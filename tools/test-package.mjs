@@ -76,6 +76,8 @@ await runMain(async () => {
     process.exit(1);
   if (files.some(needsLibvirt) && !(await job(0, 'debian-roots.mjs', 'libvirtRoots')))
     process.exit(1);
+  const needsArchive = files.some((file) => mentions(file, /roots, 'archive'/));
+  if (needsArchive && !(await job(0, 'debian-roots.mjs', 'debianArchive'))) process.exit(1);
   const trixie =
     withPresets.length > 0
       ? job(10, 'debian-roots.mjs', 'trixieApplicationsRoot')

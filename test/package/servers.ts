@@ -39,6 +39,8 @@ export interface ServerOptions {
   readonly trixie?: boolean;
   /** Files and folders of this machine to mount read-only, by their path on the server. */
   readonly mounts?: Readonly<Record<string, string>>;
+  /** The same for folders in which the server may write. */
+  readonly shares?: Readonly<Record<string, string>>;
 }
 
 /** Returns the mounts that put a built checkout into /opt/holdfast, with the Node.js that it needs. */
@@ -77,7 +79,7 @@ export class DebianServer extends SystemdHost {
   }
 
   protected override root(): Root {
-    const { applications = false, trixie = false, mounts = {} } = this.#options;
+    const { applications = false, trixie = false, mounts = {}, shares = {} } = this.#options;
     const bookworm = applications ? 'applications' : 'bare';
     const readOnly = Object.entries({ '/packages': packagesFolder, ...mounts });
     return {
@@ -85,6 +87,7 @@ export class DebianServer extends SystemdHost {
       mounts: [
         ['/srv', '/srv', 'rw'],
         ...readOnly.map(([inside, outside]) => [outside, inside, 'ro'] as const),
+        ...Object.entries(shares).map(([inside, outside]) => [outside, inside, 'rw'] as const),
       ],
     };
   }

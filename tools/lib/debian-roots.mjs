@@ -3,6 +3,7 @@
  * `bare` is the smallest Debian 12 that boots with systemd; `applications` also has nginx, PostgreSQL and needrestart.
  * `trixie` is the smallest Debian 13 with nginx; `trixie-applications` also has those of all presets.
  * `bookworm-docker` and `trixie-docker` have Docker, and the programs from which the tests make images.
+ * `archive` is an apt source from which a bare server installs the applications of the manual's first pages.
  * `bookworm-libvirt` has libvirt, and `guest` holds the kernel and the disk of a Debian guest with PostgreSQL.
  */
 import { createHash } from 'node:crypto';
@@ -148,6 +149,20 @@ cd /
 rm -r "$root" "$1/bookworm-libvirt/tmp/raw"
 `;
 
+/** What the manual's first pages install, and what Holdfast's package recommends. */
+const archive = `
+set -eu
+archive=$1/archive
+rm -rf "$archive"
+mkdir -p "$archive/partial"
+apt-get install -y -qq --download-only --no-install-recommends -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \\
+  -o Debug::NoLocking=1 -o APT::Sandbox::User=root -o "Dir::State::status=$1/bare/var/lib/dpkg/status" \\
+  -o "Dir::Cache::archives=$archive" ca-certificates e2fsprogs libpcap0.8 nftables nginx postgresql prometheus restic rsync
+cd "$archive"
+for file in *%*; do mv "$file" "$(echo "$file" | tr % _)"; done
+dpkg-scanpackages . > Packages
+`;
+
 export const rootsFolder = resolve(
   process.env['HOLDFAST_DEBIAN_ROOTS'] || join(root, 'build/debian-roots'),
 );
@@ -181,6 +196,11 @@ export const trixieRoot = () => makeOnce('Debian 13', trixie, 'made-trixie');
 export function trixieApplicationsRoot() {
   trixieRoot();
   makeOnce("Debian 13's applications", trixieApplications, 'made-trixie-applications');
+}
+
+export function debianArchive() {
+  debianRoots();
+  makeOnce('An apt source', archive, 'made-archive');
 }
 
 export function dockerRoots() {

@@ -7,32 +7,13 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { test, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { read, root } from '../../support/house/source.ts';
+import { shows, stepsOf, tutorial } from '../../support/house/manual.ts';
+import { root } from '../../support/house/source.ts';
 import { skip } from '../../support/lab/support.ts';
 
 const absent = skip || (!existsSync('/usr/sbin/nginx') && 'needs nginx (apt install nginx-light)');
 
-const steps = [...read('docs/tutorial.md').matchAll(/^```console\n([^]*?)^```/gm)]
-  .flatMap(([, block = '']) => block.split(/^\$ /m).slice(1))
-  .map((step) => {
-    const [command = '', ...shown] = step.split('\n');
-    return { command, shown: shown.join('\n') };
-  });
-
-/** Removes what differs between runs: times, and the widths of columns. */
-const normalised = (text: string): string =>
-  text
-    .replaceAll(/\d\d:\d\d:\d\d( on [\d-]+)?|\b(\d+ min )?[\d.]+ (ms|s|min)\b/g, 'TIME')
-    .replaceAll(/\s+/g, ' ')
-    .trim();
-
-/** Tells whether the page shows this output. On the page, "…" stands for any text. */
-function shows(shown: string, output: string): boolean {
-  const parts = normalised(shown)
-    .split('…')
-    .map((part) => part.trim().replaceAll(/[^\w ]/g, '\\$&'));
-  return new RegExp(`^${parts.join('.*')}$`).test(normalised(output));
-}
+const steps = stepsOf(tutorial);
 
 /** Opens a shell that sees no other labs. The result runs a command, which must succeed, and returns its output. */
 function openShell(t: TestContext): (command: string) => Promise<string> {
