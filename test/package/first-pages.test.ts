@@ -31,7 +31,6 @@ describe('a reader follows the first pages', { skip, timeout: 1_800_000 }, () =>
       ({ code, output } = await reader.type(where, command));
     }
     const transcript = `${where}# ${command}\n${output}`;
-    console.log(transcript);
     assert.equal(hasOnlyClockWarnings(output) ? 0 : code, 0, transcript);
     assert.ok(fits(output), `${transcript}\nThe page shows:\n${shown}`);
   }
