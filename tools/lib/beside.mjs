@@ -20,7 +20,9 @@ export function beside(nice, command, args) {
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    const end = () => child.exitCode === null && process.kill(-child.pid, 'SIGTERM');
+    const end = () => {
+      if (child.pid !== undefined && child.exitCode === null) process.kill(-child.pid, 'SIGTERM');
+    };
     const leave = () => process.exit(1);
     process.on('exit', end).on('SIGTERM', leave).on('SIGINT', leave);
     let said = '';
