@@ -130,6 +130,14 @@ const rules: readonly Rule[] = [
       (cause.severity === 'critical' ||
         (onServer(cause, effect) && nameOf(cause) !== 'risk' && nameOf(effect) === 'delivery')),
   },
+  // Mirrors share their arbiter, and modules may share other risks.
+  {
+    causes: ['arbiter', 'risk'],
+    effects: ['risk'],
+    holds: (cause, effect) =>
+      after(cause, effect) &&
+      (nameOf(cause) === 'risk' ? risksIn(cause) === risksIn(effect) : namesOnlyArbiter(effect)),
+  },
   // Several servers report the same about a module.
   {
     causes: lasting,
@@ -138,6 +146,13 @@ const rules: readonly Rule[] = [
       cause.module !== null && cause.id === effect.id && together(cause, effect),
   },
 ];
+
+/** Returns the risks in a sentence such as "db is at risk: …; …". */
+const risksIn = ({ text }: Fact): string => text.slice(text.indexOf(': ') + 1);
+const namesOnlyArbiter = (fact: Fact): boolean =>
+  risksIn(fact)
+    .split('; ')
+    .every((risk) => risk.includes('cannot use the arbiter'));
 
 const nameOf = ({ id }: Fact): AlertName | null => parseAlertId(id).name;
 

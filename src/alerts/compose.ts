@@ -59,6 +59,7 @@ const sharedHoldMs = 1000;
 /** How long a server waits for the one that should send, and a message about a lost server for a takeover. */
 export const patienceMs = 30_000;
 const flapRepeatMs = 3600_000;
+const recoveryMs = 600_000;
 const storyMax = 20;
 /** A word names at most so many alerts that have been sent. */
 export const sentMax = 80;
@@ -381,7 +382,8 @@ export class Composer {
     const { wallMs, config } = this.#now;
     const isUnsteady = sent.isFlapping && this.#changes(one) > 0;
     const calmMs = isUnsteady ? flapWindowMs : one.fact.id === 'test' ? 0 : config.calmMs;
-    if (one.ids.length === 0 && wallMs - one.endedWallMs >= calmMs) {
+    const isOver = one.ids.length === 0 && !this.#isRecovering(one, sent);
+    if (isOver && wallMs - one.endedWallMs >= calmMs) {
       const end = this.#wrap('end', sent.fact, [], sent);
       const lasted = `It lasted ${duration(one.endedWallMs - sent.fact.sinceWallMs)}.`;
       const story = [lasted, ...linesOf(one.later ?? []).map((line) => `Meanwhile: ${line}`)];
@@ -399,6 +401,18 @@ export class Composer {
     const repeats = config.repeatMs > 0 && fact.severity === 'critical' && one.ids.length > 0;
     if (!repeats || isUnsteady || quietMs < config.repeatMs) return null;
     return this.#wrap('repeat', fact, this.#partsOf(fact, false), sent);
+  }
+
+  /** For people, an incident ends when its mirrors have caught up, unless that takes long enough to be news. */
+  #isRecovering(one: Tracked, sent: Sent): boolean {
+    const { wallMs, config } = this.#now;
+    const { recovering } = this.#ledger;
+    const isRead = config.channels.some((to) => isForPeople(to) && sent.to.includes(to.name));
+    if (!isRead || wallMs - one.endedWallMs >= recoveryMs) return false;
+    if (this.#all.consequencesOf(sent.fact).some((fact) => isAmong(fact, ['alone', 'resynced'])))
+      recovering.set(one, wallMs);
+    // The notice of a finished resync comes a moment after the end of its alert.
+    return Math.abs(wallMs - (recovering.get(one) ?? 0)) < shortHoldMs;
   }
 
   /** Returns the alert about the lost server from which a fact follows, as long as that is not over. */

@@ -20,6 +20,9 @@ export class Ledger {
   /** The begins of lost servers that have been looked at. What such a server said last does not change. */
   readonly inherited = new WeakSet<Sent>();
 
+  /** When the copies that an alert has set back were last seen catching up. */
+  readonly recovering = new WeakMap<Tracked, number>();
+
   /** Counts the decisions not to send something. They are no records, so a checkpoint must keep them. */
   dismissed = 0;
 

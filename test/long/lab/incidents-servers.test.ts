@@ -40,8 +40,8 @@ testIncidents(
         await world.inspected();
       },
       end: ({ witness }) => sh(witness, runWitness),
-      cause: /db is at risk: s\d cannot use the arbiter/,
-      says: /Clients of db are served/,
+      cause: /the arbiter cannot be used|cannot use the arbiter/,
+      says: /are served/,
     },
   ],
   (world) => {

@@ -54,9 +54,9 @@ class Server {
     return factOf({ id, severity, text, sinceWallMs: this.world.nowMs }, around);
   }
 
-  raise(id: string, severity: Severity = 'critical'): void {
-    this.texts.set(id, id);
-    this.ledger.raise(this.#fact(id, severity, id));
+  raise(id: string, severity: Severity = 'critical', text = id): void {
+    this.texts.set(id, text);
+    this.ledger.raise(this.#fact(id, severity, text));
   }
 
   clear(id: string): void {
@@ -599,6 +599,42 @@ describe('people', () => {
       assert.equal(read(world).length, 2, read(world).join());
     });
   }
+
+  test('get the end of a lost server when its mirror has caught up, or after ten minutes', () => {
+    for (const minutes of [5, 15]) {
+      const world = withChat();
+      const [s0, s1, s2] = world.servers;
+      world.lose(s0);
+      s1.raise('module.db.alone');
+      world.pass(minute);
+      s0.isOn = true;
+      for (const server of [s1, s2]) server.clear('peer.0.silent');
+      for (let at = 0; at < minutes; at++) world.pass(minute);
+      s1.clear('module.db.alone');
+      world.pass(500);
+      s1.notice('module.db.resynced', null, 'info');
+      world.pass(5 * minute);
+      const more =
+        minutes < 10
+          ? []
+          : ['begin s1/module.db.alone', 'notice s1/module.db.resynced', 'end s1/module.db.alone'];
+      assert.deepEqual(read(world), ['begin s0/silent', 'end s0/silent', ...more]);
+    }
+  });
+
+  test('get one message for a risk that two modules share, and another for a different one', () => {
+    const world = withChat();
+    const [s0] = world.servers;
+    for (const [name, risk] of [
+      ['a', 's1 cannot use the arbiter'],
+      ['b', 's1 cannot use the arbiter'],
+      ['c', 'a file differs'],
+    ] as const) {
+      s0.raise(`module.${name}.risk`, 'warning', `${name} is at risk: ${risk}`);
+      world.pass(minute);
+    }
+    assert.deepEqual(read(world), ['begin cluster/module.a.risk', 'begin cluster/module.c.risk']);
+  });
 
   test('get one message if all servers of a farm report the same', () => {
     const world = withChat();
