@@ -240,10 +240,8 @@ async function main(): Promise<void> {
   const signature = (): string => node.cluster().config.signature;
   const channel = await openChannel(cluster, keys, authority, signature);
   const { clusterId } = clusterKeys(keys.secret);
-  const sender = new AlertService(
-    { paths, me, clusterId, alerts, journal, logger, settings },
-    channel,
-  );
+  const forAlerts = { paths, me, clusterId, alerts, journal, logger, settings };
+  const sender = new AlertService(forAlerts, channel);
   const node: HostNode = new HostNode({
     paths,
     name,

@@ -40,7 +40,8 @@ export function Monitors({
       const own = events.filter(({ kind, data }) => kind === 'check' && data['resource'] === name);
       const last = own.at(-1)?.data['state'] === state ? own.at(-1) : undefined;
       const failed = own.findLast(({ data }) => data['state'] === 'down');
-      const why = state === 'down' ? String(last?.data['reason'] ?? '') : '';
+      const reason = last?.data['reason'];
+      const why = state === 'down' && typeof reason === 'string' ? reason : '';
       return { name, state, why, last, failed: state === 'down' ? undefined : failed };
     }),
     ...(float?.tracks ?? []).map(({ name, state, weight, why }) => ({

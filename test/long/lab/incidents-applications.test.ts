@@ -51,8 +51,8 @@ testIncidents(
       assert.equal((await world.status()).incidents?.length, 2);
       await world.assertNoneIsLost(host);
       await Promise.all([mendNginx(host), mendPostgres(host)]);
-      const heads = (await world.settled(t)).map((text) =>
-        /(Critical|Resolved): .*?(\w+ has failed)/.exec(text)?.slice(1).join(' '),
+      const heads = (await world.settled(t)).map(
+        (text) => /(Critical|Resolved): .*?(\w+ has failed)/.exec(text)?.slice(1).join(' ') ?? text,
       );
       assert.deepEqual(heads.toSorted(), [
         'Critical db has failed',
