@@ -117,7 +117,7 @@ const rules: readonly Rule[] = [
     effects: ['resynced', 'restarted'],
     holds: (cause, effect) =>
       nameOf(effect) === 'resynced'
-        ? cause.module === null || inModule(cause, effect)
+        ? isAmong(cause, [...lostServers, 'lanDown']) || inModule(cause, effect)
         : inModule(cause, effect) && onServer(cause, effect),
   },
   { causes: ['arbiter'], effects: ['arbiter'], holds: after },

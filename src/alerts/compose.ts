@@ -273,7 +273,7 @@ export class Composer {
     if (sent === undefined) return waitedMs < patienceMs && !this.#isSilenced(cause) ? people : [];
     const { keys = [], down = [] } = sent.told ?? {};
     const covered = people.filter((name) => sent.to.includes(name));
-    if (keys.includes(fact.key)) return covered;
+    if (keys.includes(fact.key) || isAlert(fact.id, 'resynced')) return covered;
     const isDown = this.#now.impactOf?.([fact]).down.some((name) => !down.includes(name));
     const isGraver = rankOf(fact) > rankOf(sent.fact) && !down.includes(fact.module ?? '');
     const isWorse = isGraver || isDown === true || isAlert(fact.id, 'takeover', 'refused');
@@ -299,7 +299,10 @@ export class Composer {
     const theirs = others
       .filter(({ isRemoved }) => !isRemoved)
       .map(({ isLost, word }) => (isLost ? { evacuated: word.evacuated } : word));
-    return isPlanned(fact, [work, ...theirs], wallMs);
+    // An order does not explain what follows from a server that fails meanwhile.
+    const loss = this.#storyOf(fact)?.own;
+    const facts = loss?.ids.length ? [fact, loss.fact] : [fact];
+    return facts.every((one) => isPlanned(one, [work, ...theirs], wallMs));
   }
 
   /** Returns the fact with its present sentence, or null if it is only known from a former agent. */
@@ -481,7 +484,7 @@ export class Composer {
       kind,
       code: fact.code,
       severity: severities[worst] ?? fact.severity,
-      module: (sent?.fact ?? lead).module,
+      module: (sent?.fact ?? (isStory(fact) ? lead : fact)).module,
       text: causeTextOf(fact).slice(0, sentenceChars),
       impact: impact?.text,
       cause: this.#all.rootOf(fact)?.key,

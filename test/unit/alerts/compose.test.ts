@@ -605,6 +605,7 @@ describe('people', () => {
       const world = withChat();
       const [s0, s1, s2] = world.servers;
       world.lose(s0);
+      s1.notice('module.shop.takeover', 's0');
       s1.raise('module.db.alone');
       world.pass(minute);
       s0.isOn = true;
@@ -612,6 +613,8 @@ describe('people', () => {
       for (let at = 0; at < minutes; at++) world.pass(minute);
       s1.clear('module.db.alone');
       world.pass(500);
+      // A primary may count as down for the moment in which its copy rejoins.
+      world.down = ['db'];
       s1.notice('module.db.resynced', null, 'info');
       world.pass(5 * minute);
       const more =
@@ -709,6 +712,18 @@ describe('people', () => {
     s0.work = {};
     world.pass(minute);
     assert.deepEqual(read(world), ['begin s0/module.db.alone']);
+  });
+
+  test('hear what a lost server means even during an order', () => {
+    const world = withChat();
+    const [s0, s1] = world.servers;
+    s1.work = { planned: ['db'] };
+    world.lose(s0);
+    s1.raise('module.db.alone');
+    assert.deepEqual(
+      world.messages(minute).map(({ story }) => story),
+      [['module.db.alone']],
+    );
   });
 
   test('hear of an evacuated server only if it stays away for an hour', () => {
