@@ -75,7 +75,9 @@ const rules: readonly Rule[] = [
     causes: ['lanDown', 'peerOneWay', 'peerHeartbeats'],
     effects: [...unreachable, 'peer', 'alone'],
     holds: (cause, effect) =>
-      after(cause, effect) && !(nameOf(cause) === 'lanDown' && nameOf(effect) === 'lanDown'),
+      // An arbiter may be in another network, and is asked as soon as one fails.
+      (nameOf(effect) === 'arbiter' ? together : after)(cause, effect) &&
+      !(nameOf(cause) === 'lanDown' && nameOf(effect) === 'lanDown'),
   },
   {
     causes: diskFaults,

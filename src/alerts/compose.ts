@@ -16,7 +16,7 @@ import {
   togetherMs,
 } from './causes.ts';
 import type { Envelope, Fact, Sent, Tracked, Word } from './forms.ts';
-import { causeTextOf, type Impact, leaderOf, wordsOf } from './incidents.ts';
+import { causeTextOf, consequenceTextOf, type Impact, leaderOf, wordsOf } from './incidents.ts';
 import { flapWindowMs, type Ledger, partName } from './ledger.ts';
 import type { Message } from './message.ts';
 import { isPlanned, type PlannedWork } from './planned.ts';
@@ -385,7 +385,9 @@ export class Composer {
     const { wallMs, config } = this.#now;
     const isUnsteady = sent.isFlapping && this.#changes(one) > 0;
     const calmMs = isUnsteady ? flapWindowMs : one.fact.id === 'test' ? 0 : config.calmMs;
-    const isOver = one.ids.length === 0 && !this.#isRecovering(one, sent);
+    // A network to a server that has fallen silent has not been repaired; it can only no longer be seen.
+    const isUnseen = isAlert(sent.fact.id, 'lanDown') && this.#storyOf(sent.fact) !== null;
+    const isOver = one.ids.length === 0 && !isUnseen && !this.#isRecovering(one, sent);
     if (isOver && wallMs - one.endedWallMs >= calmMs) {
       const end = this.#wrap('end', sent.fact, [], sent);
       const lasted = `It lasted ${duration(one.endedWallMs - sent.fact.sinceWallMs)}.`;
@@ -518,7 +520,7 @@ export class Composer {
 
 /** Returns the lines of a story. If there are too many, those that need an operator stay, and the rest are counted. */
 function linesOf(facts: readonly Fact[]): string[] {
-  const line = (fact: Fact): string => wordsOf(fact).text.slice(0, sentenceChars / 4);
+  const line = (fact: Fact): string => consequenceTextOf(fact).slice(0, sentenceChars / 4);
   if (facts.length <= storyMax) return facts.map(line);
   const weight = ({ id }: Fact): number => {
     const { follows, isNotice } = kindOf(id);

@@ -27,6 +27,12 @@ export function wordsOf(fact: Fact): { readonly text: string; readonly hint: str
   return { text: named(`${rest.slice(0, at)} (${code})`), hint: named(rest.slice(at + 2)) };
 }
 
+/** Returns the sentence of a consequence. That of a shared alert is true only for the server that reports it. */
+export function consequenceTextOf(fact: Fact): string {
+  const { text } = wordsOf(fact);
+  return isAmong(fact, ['lanDown', 'arbiter']) ? `${text} (seen from ${reporterOf(fact)})` : text;
+}
+
 /** A cable concerns all modules of its server, whichever of them has noticed it first. */
 export function causeTextOf(cause: Fact): string {
   const { text } = wordsOf(cause);
@@ -115,6 +121,6 @@ export function incidentsOf(
 function reported(fact: Fact): ReportedAlert {
   const { key, code, id, module, sinceWallMs } = fact;
   const severity = fact.severity === 'critical' ? 'critical' : 'warning';
-  const { text } = wordsOf(fact);
+  const text = consequenceTextOf(fact);
   return { key, code, id, node: reporterOf(fact), module, severity, text, sinceWallMs };
 }

@@ -165,10 +165,10 @@ function withoutAlerts(
   incidents: readonly Incident[] = [],
 ): Protection | undefined {
   if (protection === undefined || incidents.length === 0) return protection;
-  return {
-    ...protection,
-    risks: protection.risks.filter(({ reason }) => reason.code !== 'HF-RISK-018'),
-  };
+  const risks = protection.risks.filter(({ reason }) => reason.code !== 'HF-RISK-018');
+  // What the proof covers would take the place of the risks, and read like one.
+  const { coverage: _coverage, ...others } = protection;
+  return risks.length === protection.risks.length ? protection : { ...others, risks };
 }
 
 const plannedText = ({ planned, message }: Alert): string => (planned ? `  ${message}\n` : '');

@@ -15,6 +15,7 @@ export interface Surroundings {
   readonly probeFault: string | null;
   /** A swap needs no power switch, and may be the way to get one repaired. */
   readonly isFenced?: boolean;
+  readonly nameOf?: (node: number) => string | undefined;
 }
 
 export function conditionOf(status: ModuleStatus, around: Surroundings): Condition {
@@ -37,9 +38,14 @@ export function conditionOf(status: ModuleStatus, around: Surroundings): Conditi
     failedChecks: failedChecks(status),
     alerts: around.alerts.flatMap(({ id, message }) => {
       const alert = parseAlertId(id, around.modules);
-      if (!concerns(alert, status)) return [];
+      const stalls = stallsWrites(alert, status, around);
+      if (!stalls && !concerns(alert, status)) return [];
       const { kind, values } = alert;
-      return { topic: fill(topicOf(kind), values), message, endangers: kind.endangers === 'yes' };
+      return {
+        topic: fill(topicOf(kind), values),
+        message,
+        endangers: stalls || kind.endangers === 'yes',
+      };
     }),
   };
 }
@@ -68,6 +74,16 @@ export function serves({
   }
   const hasLinks = cards.every((address) => address.cards.some(({ link }) => link));
   return state === 'UP' && readiness === 'Ready' && farm?.serving !== false && hasLinks;
+}
+
+/** The engine notices the loss of its network only after `sendtimeout`, but the heartbeats do so at once. */
+function stallsWrites(
+  { name, values }: ParsedAlertId,
+  { replica }: ModuleStatus,
+  around: Surroundings,
+): boolean {
+  const isOwn = replica !== null && values.lan === replica.lan;
+  return name === 'lanDown' && isOwn && around.nameOf?.(Number(values.peer)) === replica.peer;
 }
 
 function concerns({ name, kind, values }: ParsedAlertId, status: ModuleStatus): boolean {

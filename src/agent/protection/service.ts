@@ -334,6 +334,7 @@ export class ProtectionService implements ProtectionCommands {
       modules: names(),
       refusal: refusalOf(status.name),
       probeFault: inspector.arbiterFault,
+      nameOf: (node) => cluster().nodes.find(({ id }) => id === node)?.name,
       isFenced: cluster().arbiter?.type === 'fence',
     });
     const proof = this.#ports.proofs?.of(status.name);

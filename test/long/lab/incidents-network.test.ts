@@ -1,6 +1,7 @@
 /** What people are told about faults of the network. */
+import assert from 'node:assert/strict';
 import { type IncidentWorld, testIncidents } from '../../support/lab/incidents.ts';
-import { sh } from '../../support/lab/spoiled/world.ts';
+import { sh, textsOf } from '../../support/lab/spoiled/world.ts';
 
 const heal = ({ lab }: IncidentWorld) => lab.heal();
 const rule = 'INPUT -i eth0 -p tcp --dport 80 -j DROP';
@@ -17,7 +18,12 @@ testIncidents([
   {
     name: 'the cable to the other server and to the witness is pulled from the primary',
     on: 'primary',
-    begin: ({ lab }, host) => lab.unplug(host.name, 1),
+    begin: async (world, host) => {
+      await world.lab.unplug(host.name, 1);
+      await world.until(async () =>
+        assert.match(textsOf((await world.shown()).risks), /network net1 .* is down/),
+      );
+    },
     end: heal,
     cause: /network net1 to s\d is down/,
     says: /Writes to db may have to wait[^]*db: the arbiter cannot be used/,

@@ -639,6 +639,24 @@ describe('people', () => {
     assert.deepEqual(read(world), ['begin cluster/module.a.risk', 'begin cluster/module.c.risk']);
   });
 
+  test('are not told that a dead witness follows from another network, nor that a cable is back when its server dies', () => {
+    const world = withChat();
+    const [s0, s1] = world.servers;
+    s1.raise('lan.back.0', 'warning');
+    world.pass(25 * second);
+    s1.raise('module.db.arbiter');
+    world.pass(minute);
+    assert.equal(sentTo(world, 'log').at(-1)?.cause, undefined);
+    s1.clear('lan.back.0');
+    world.lose(s0);
+    world.pass(5 * minute);
+    assert.deepEqual(read(world), [
+      'begin cluster/lan.back',
+      'begin cluster/module.db.arbiter',
+      'begin s0/silent',
+    ]);
+  });
+
   test('get one message if all servers of a farm report the same', () => {
     const world = withChat();
     for (const server of world.servers) server.raise('module.web.unhealthy');

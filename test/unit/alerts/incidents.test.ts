@@ -60,7 +60,7 @@ test('an incident names its server, what clients notice, and one next step', () 
     '  Clients of db get no answer. Some clients of web get no answer. Clients of www are served.',
     `  What to do: ${error.hint.replaceAll('this server', 's1')}`,
     '  As a result:',
-    '    network front to s1 is down',
+    '    network front to s1 is down (seen from s2)',
     '',
   ]);
 });
