@@ -26,7 +26,7 @@ testIncidents([
     },
     end: heal,
     cause: /network net1 to s\d is down/,
-    says: /Writes to db may have to wait[^]*db: the arbiter cannot be used/,
+    says: /Writes to db and shop may have to wait[^]*db: the arbiter cannot be used/,
   },
   {
     name: 'all cables are pulled from the primary',
