@@ -4,6 +4,7 @@
 #include <sys/un.h>
 #include <sys/xattr.h>
 
+#include "replica/serve/intents.h"
 #include "test/privileges.h"
 #include "test/replica_server_world.h"
 
@@ -464,4 +465,22 @@ TEST_CASE("requests can be kept after a kill in the midst of forgetting the last
   Requests next(memory.get(), 1);
   next.inherit(1, [](uint8_t, uint64_t) { return false; });
   CHECK(next.keep(0, request, sizeof request, kept));
+}
+
+TEST_CASE(
+    "a slot that the new server has freed is not taken for a left one when it is used again") {
+  const auto shared = std::make_unique<Shared>();
+  Intents killed(shared.get());
+  Intents::plan(killed.begin(FUSE_MKDIR, 0, 7), {}, "not made", "");
+  Intent* made = killed.begin(FUSE_MKDIR, 0, 8);
+  Intents::done(made, 1);
+
+  Intents next(shared.get());
+  next.inherit([](uint8_t, uint64_t) { return true; }, [&](Intent& intent) { next.end(&intent); });
+  for (uint64_t unique = 100; unique < 100 + intent_slots - 1; unique++) {
+    next.begin(FUSE_OPEN, 0, unique);
+    REQUIRE(next.left(0, unique) == nullptr);
+  }
+  CHECK(next.left(0, 7) == nullptr);
+  CHECK(next.left(0, 8) == made);
 }

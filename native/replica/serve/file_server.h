@@ -293,7 +293,6 @@ class FileServer {
    * Returns false if the server is stopping.
    */
   bool room_blocking(Room& room, size_t bytes);
-  void finish_all();
   void finish_one(Intent& intent);
   void finish_make(Room& room, Intent& intent);
   void finish_name(Room& room, Intent& intent);

@@ -157,18 +157,11 @@ void FileServer::inherit(const std::vector<std::unique_ptr<Session>>& sessions) 
   const auto awaits = [&](uint8_t volume, uint64_t unique) {
     return volume < sessions.size() && sessions[volume]->awaits(unique);
   };
-  intents.inherit(awaits);
-  finish_all();
-  requests.inherit(sessions.size(), awaits);
-}
-
-void FileServer::finish_all() {
-  for (size_t i = 0; i < intent_slots; i++) {
-    Intent& intent = intents.slots()[i];
-    if (intent.phase.load() != 1) continue;
+  intents.inherit(awaits, [this](Intent& intent) {
     finish_one(intent);
     if (intent.phase.load() == 2) finished.fetch_add(1);
-  }
+  });
+  requests.inherit(sessions.size(), awaits);
 }
 
 bool FileServer::answer_left(Call& call) {

@@ -5,7 +5,8 @@
 
 namespace holdfast::replica {
 
-void Intents::inherit(const std::function<bool(uint8_t, uint64_t)>& awaits) {
+void Intents::inherit(const std::function<bool(uint8_t, uint64_t)>& awaits,
+                      const std::function<void(Intent&)>& finish) {
   for (size_t i = 0; i < intent_slots; i++) {
     Intent& intent = shared_->intents[i];
     // This slot was still being filled, so its change had not begun.
@@ -13,7 +14,13 @@ void Intents::inherit(const std::function<bool(uint8_t, uint64_t)>& awaits) {
     if (intent.phase.load() != 0 && !awaits(volume_of(intent), intent.unique)) {
       intent.phase.store(0);
     }
-    inherited_[i] = intent.phase.load() != 0;
+  }
+  for (Intent& intent : shared_->intents) {
+    if (intent.phase.load() == 1) finish(intent);
+  }
+  // This comes last, because a slot that `finish` has freed may soon belong to a new request.
+  for (size_t i = 0; i < intent_slots; i++) {
+    inherited_[i] = shared_->intents[i].phase.load() != 0;
     any_inherited_ = any_inherited_ || inherited_[i];
   }
 }

@@ -77,11 +77,12 @@ class Intents {
     return static_cast<uint8_t>(intent.opcode >> 24);
   }
   /**
-   * Marks all slots in use as left by an earlier process. `awaits` (volume, unique) says whether
-   * the kernel still waits for a request. If not, its change is over and the slot is freed.
+   * Takes over the slots of an earlier process, before any request is served. `awaits` (volume,
+   * unique) says whether the kernel still waits for a request. If not, its change is over and the
+   * slot is freed. `finish` gets each change that was under way, and may free its slot too.
    */
-  void inherit(const std::function<bool(uint8_t, uint64_t)>& awaits);
-  Intent* slots() { return shared_->intents; }
+  void inherit(const std::function<bool(uint8_t, uint64_t)>& awaits,
+               const std::function<void(Intent&)>& finish);
 
  private:
   static constexpr uint32_t claimed = 3;  // phase of a slot that is being filled
