@@ -1,28 +1,21 @@
 /**
- * `npm run test:share [-- NUMBER]`: runs one share of the long and the package tests. Without a number, the share
- * follows from the commit, so that CI gets through all of them over time, and a failure can be repeated.
+ * `npm run test:share`: runs the long or package tests whose last run is oldest, as far as they fit into the time of
+ * CI. It changes no file of the repository, and keeps its own results in build/, so that the next call takes others.
  */
-import { spawnSync } from 'node:child_process';
-import { inForeground, root, runMain, say, StepError } from './lib/step.mjs';
-import { shares } from './lib/tiers.mjs';
+import { mkdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { git, readResults, stalest } from './lib/results.mjs';
+import { root, runMain, say } from './lib/step.mjs';
+import { everything, kindOf, runAndRecord, takesTurns } from './lib/suite.mjs';
 
-function shareOfCommit(count) {
-  const { status, stdout } = spawnSync('git', ['rev-parse', 'HEAD'], {
-    cwd: root,
-    encoding: 'utf8',
-  });
-  if (status === 0) return (Number.parseInt(stdout.slice(0, 8), 16) % count) + 1;
-  say('git knows no commit here, so the first share is taken');
-  return 1;
-}
+const ownRecord = join(root, 'build/test-results.json');
+/** The sum of the files' durations. Most run in pairs, and .ci/run leaves time for their builds too. */
+const seconds = 25 * 60;
 
 await runMain(() => {
-  const all = shares();
-  const number = Number(process.argv[2] ?? shareOfCommit(all.length));
-  const [program, ...args] = all[number - 1] ?? [];
-  if (program === undefined) throw new StepError(`the shares are numbered from 1 to ${all.length}`);
-  say(
-    `this is share ${number} of ${all.length}; to repeat it, run: npm run test:share -- ${number}`,
-  );
-  return inForeground(process.execPath, [`tools/${program}`, ...args]);
+  const records = [readResults(), readResults(ownRecord)];
+  const names = stalest(everything().filter(takesTurns), records, kindOf, seconds);
+  say(`these have waited longest: ${names.join(' ')}`);
+  mkdirSync(dirname(ownRecord), { recursive: true });
+  return runAndRecord(names, ownRecord, git('rev-parse', 'HEAD')?.[0].slice(0, 8) ?? 'unknown');
 });

@@ -32,7 +32,6 @@ await runMain(async () => {
     arm64GuestImage();
     arm64TestPackages();
   }
-  // Two guests keep two processors busy, and some files take longer than the usual runner allows.
-  const runner = ['--enable-source-maps', '--test', '--test-concurrency=1', '--test-reporter=spec'];
+  const runner = ['--enable-source-maps', 'tools/lib/tests.mjs'];
   return inForeground(process.execPath, [...runner, ...files.map(compiled)]);
 });

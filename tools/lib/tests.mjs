@@ -1,20 +1,27 @@
 /**
  * `node tools/lib/tests.mjs [--native VARIANT,…] FILE …`: runs the compiled test files that
  * tools/test.mjs has selected, in the environment that it has prepared. With --native, it also runs
- * the tests of the native engines in these variants, and the fuzzers along with `asan`.
+ * the tests of the native engines in these variants, and the fuzzers along with `asan`. If
+ * HOLDFAST_RESULTS is "COMMIT FILE", it writes the result of each test file to that record.
  */
-import { resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { run } from 'node:test';
 import { spec as SpecReporter } from 'node:test/reporters';
 import { beside } from './beside.mjs';
+import { readResults, recorder } from './results.mjs';
 import { isSimulator } from './simulators.mjs';
 import { translateStacks } from './stacks.mjs';
-import { runMain } from './step.mjs';
+import { root, runMain } from './step.mjs';
 import { causeOf, failureChars, Verdict } from './verdict.mjs';
 
-/** The limit for one file. */
-const timeoutMs = 30 * 60_000;
+/** Returns the limit for one file. Guests are emulated, and the year lasts as long as its variables say. */
+function timeoutMsOf(name) {
+  const minutes = (variable) => Number(process.env[variable] ?? 0);
+  const year = minutes('HOLDFAST_YEAR_MINUTES') + minutes('HOLDFAST_QUIET_MINUTES');
+  if (name.startsWith('vm/')) return (180 + minutes('HOLDFAST_SOAK_MINUTES')) * 60_000;
+  return (name === 'package/year' ? 45 + year : 30) * 60_000;
+}
 /** How often an inconclusive test is repeated. */
 const repeats = 2;
 
@@ -22,7 +29,7 @@ const repeats = 2;
  * Tests that run alone, because they observe all labs of the machine, load it, or take
  * measurements.
  */
-const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted/;
+const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted|^package\/year|^vm\//;
 /** Tests that a busy machine would make inconclusive. They leave two thirds of the processor time idle. */
 const calm = /^lab\/(farm-power|fault-rows|healing|lab-faults|lab-cli|left-alone|path-steady)/;
 /** Tests that run clusters in network namespaces. */
@@ -50,53 +57,28 @@ const groups = [
   { atOnce: 1, has: (name) => alone.test(name), after: 'tests' },
 ];
 
-/**
- * The files that take longest are started first, so that none of them is still running alone at the
- * end.
- */
-const longest = [
-  'lab/healing',
-  'lab/path-nemesis',
-  'lab/pair-writers',
-  'lab/left-alone',
-  'replica/nemesis',
-  'replica/prefix',
-  'sim/farm-seeds',
-  'sim/mirror-seeds',
-  'lab/pair-zero',
-  'lab/farm-orphans',
-  'sim/mirror-states',
-  'sim/sim',
-  'sim/mirror',
-  'sim/light',
-  'sim/manual',
-  'sim/mirror-explore',
-  'sim/mirror-copies',
-  'sim/mirror-rows',
-  'lab/replica-apps',
-  'lab/fault-network',
-  'lab/pair-nemesis',
-  'lab/two-cards-faults',
-  'lab/replica-kill',
-  'lab/farm-moves',
-  'lab/pair-apps',
-  'lab/fault-agent',
-  'lab/replica-distant',
-  'lab/farm-power',
-  'lab/alerts',
-  'lab/fault-rows-network',
-  'lab/fault-rows-processes',
-];
-
 /** Returns a name like "lab/farm-moves" for a compiled test file or its source. */
 function nameOf(file) {
   return file.replace(/^.*\/test\/((unit|smoke|system|long)\/)?|\.test\.[jt]s$/g, '');
 }
 
-/** Returns the position in the order above. All other files follow, in their original order. */
-function place(file) {
-  const at = longest.indexOf(nameOf(file));
-  return at < 0 ? longest.length : at;
+/** Returns the path of a compiled test file's source, by which the record knows it. */
+const sourceOf = (file) => relative(root, file).replace(/^dist\/(.*)\.js$/, '$1.ts');
+
+/** The files that took longest are started first, so that none of them is still running alone at the end. */
+function longestFirst(files) {
+  const results = readResults();
+  const secondsOf = (file) => results[sourceOf(file)]?.seconds ?? 0;
+  return files.toSorted((one, other) => secondsOf(other) - secondsOf(one));
+}
+
+/** Tests that start the runner themselves do not inherit the record. */
+const [, commit, recordFile] = /^(\S+) (.+)$/.exec(process.env['HOLDFAST_RESULTS'] ?? '') ?? [];
+delete process.env['HOLDFAST_RESULTS'];
+
+function record(file, verdict) {
+  if (recordFile !== undefined)
+    recorder(recordFile, commit)(sourceOf(file), verdict.outcomeOf(file));
 }
 
 /**
@@ -129,7 +111,8 @@ const isInconclusive = ({ type, data }) =>
 /** Runs one file, and yields its events without the totals at their end. */
 async function* eventsOf(file, options = {}) {
   const limit = new AbortController();
-  const timer = setTimeout(() => limit.abort(new Error('the file has run out of time')), timeoutMs);
+  const late = () => limit.abort(new Error('the file has run out of time'));
+  const timer = setTimeout(late, timeoutMsOf(nameOf(file)));
   const end = () => limit.abort();
   process.on('exit', end);
   for await (const event of run({ files: [file], signal: limit.signal, ...options })) {
@@ -177,13 +160,14 @@ async function runFile(file, verdict, show) {
       show({ type: 'test:pass', data: { ...data, details, skip: 'inconclusive; see the end' } });
       continue;
     }
-    if (isEnd(event)) verdict.count(nameOf(file), event);
+    if (isEnd(event)) verdict.count(file, event);
     hasFailed ||= event.type === 'test:fail';
     show(event);
   }
   const flaw = hasFailed ? null : flawOf(file, events);
-  if (flaw !== null) verdict.fail(`${nameOf(file)}: ${flaw}`, '');
-  verdict.took(nameOf(file), (performance.now() - startedMs) / 1000);
+  if (flaw !== null) verdict.fail(`${nameOf(file)}: ${flaw}`, '', file);
+  verdict.took(file, (performance.now() - startedMs) / 1000);
+  if (open.length === 0) record(file, verdict);
   return open;
 }
 
@@ -201,7 +185,7 @@ async function repeat(file, name, verdict) {
     result ??= { type: 'test:fail', data: { name, details: { error: 'it did not run' } } };
     if (!isInconclusive(result)) break;
   }
-  verdict.count(nameOf(file), result);
+  verdict.count(file, result);
   return `repeated alone: ${name}: ${causeOf(result.data) ?? 'it passed'}`;
 }
 
@@ -210,10 +194,8 @@ await runMain(async () => {
   process.on('SIGTERM', () => process.exit(143));
   const args = process.argv.slice(2);
   const variants = args[0] === '--native' ? args[1].split(',') : null;
-  const files = args
-    .slice(variants === null ? 0 : 2)
-    .toSorted((one, other) => place(one) - place(other));
-  const verdict = new Verdict();
+  const files = longestFirst(args.slice(variants === null ? 0 : 2));
+  const verdict = new Verdict(nameOf);
   const native = variants === null ? null : nativeTests(variants, verdict);
   const report = new PassThrough({ objectMode: true });
   report.pipe(new SpecReporter()).pipe(process.stdout);
@@ -242,6 +224,7 @@ await runMain(async () => {
     await Promise.all([work(simulators), ...Array.from({ length: atOnce }, lane)]);
   }
   for (const [file, name] of inconclusive) tell(await repeat(file, name, verdict));
+  for (const [file] of inconclusive) record(file, verdict);
   verdict.summary().forEach(tell);
   report.end();
   return verdict.hasFailed ? 1 : 0;

@@ -61,35 +61,3 @@ export const needsDocker = (file) => file.startsWith('test/package/docker');
 export const needsLibvirt = (file) => file.startsWith('test/package/libvirt');
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];
-
-/**
- * Divides the long and the package tests into shares of similar length. Tests that need the same costly build stay
- * together. Each share is a program of tools/ with its arguments.
- */
-export function shares() {
-  const long = testFiles(['long']);
-  // Its installation from git compiles the engines once more.
-  const library = testFiles(['package'], ['library']);
-  const updates = releases
-    .slice(1)
-    .map((name) => testFiles(['package']).filter(needsRelease(name)));
-  const presets = testFiles(['package']).filter(needsTrixieApplications);
-  const docker = testFiles(['package']).filter(needsDocker);
-  const guests = testFiles(['package']).filter(needsLibvirt);
-  const apart = [...library, ...updates.flat(), ...presets, ...docker, ...guests];
-  const packaged = testFiles(['package']).filter((file) => !apart.includes(file));
-  const plain = long.filter((file) => !sanitizerOf(file));
-  const tenths = Array.from({ length: 10 }, (_, part) => plain.filter((_, at) => at % 10 === part));
-  return [
-    ...tenths.map((files) => ['test.mjs', '--long', ...files]),
-    ...long.filter(sanitizerOf).map((file) => ['test.mjs', '--long', file]),
-    ['test-package.mjs', ...packaged.filter(needsFirstVersion)],
-    ['test-package.mjs', ...packaged.filter((file) => !needsFirstVersion(file))],
-    ['test-package.mjs', 'lintian', 'reproducible'],
-    ['test-package.mjs', ...library],
-    ['test-package.mjs', ...presets],
-    ['test-package.mjs', ...docker],
-    ['test-package.mjs', ...guests],
-    ...updates.map((files) => ['test-package.mjs', ...files]),
-  ];
-}

@@ -1,4 +1,4 @@
-/** Tests that the runner never reports more than the tests have shown, and that no test is left out. */
+/** Tests that the runner never reports more than the tests have shown. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { root, sources } from '../../support/house/source.ts';
+import { root } from '../../support/house/source.ts';
 
 /** Runs a test file with this body, in which `attempt` counts the runs of the file. */
 function run(body: string, env: Record<string, string> = {}) {
@@ -99,13 +99,4 @@ test('a mistyped pattern or seed is refused', () => {
   const seed = node(['dist/test/unit/sim/manual.test.js'], { MANUAL_SEED: 'abc' });
   assert.match(seed.stderr, /MANUAL_SEED must be a whole number/);
   assert.deepEqual([pattern.status, seed.status], [1, 1]);
-});
-
-test('each test file is in a tier that runs as a whole, or in exactly one share', async () => {
-  const { shares } = (await import(`${root}tools/lib/tiers.mjs`)) as { shares: () => string[][] };
-  const isTest = (path: string): boolean => path.endsWith('.test.ts');
-  const rest = sources(['test'], ['.ts'])
-    .map(({ path }) => path)
-    .filter((path) => isTest(path) && !/^test\/(unit|smoke|system|vm)\//.test(path));
-  assert.deepEqual(shares().flat().filter(isTest).sort(), rest.sort());
 });
