@@ -52,9 +52,10 @@ describe('ready-made modules at their limits', { skip, timeout: 1_200_000 }, () 
     return code === 0 ? stdout : null;
   }
 
-  async function writes(app: LimitApp): Promise<boolean> {
+  async function writes(app: LimitApp, isSaved = false): Promise<boolean> {
     const number = ++count;
-    const isDone = (await ask(app, `i=${number}; ${app.write ?? app.read}`)) !== null;
+    const save = isSaved && app.save !== undefined ? ` && ${app.save}` : '';
+    const isDone = (await ask(app, `i=${number}; ${app.write ?? app.read}${save}`)) !== null;
     if (isDone && app.write !== undefined) acknowledged.get(app)?.push(number);
     return isDone;
   }
@@ -172,6 +173,9 @@ describe('ready-made modules at their limits', { skip, timeout: 1_200_000 }, () 
       const hosts = cluster.hosts.slice(0, servers);
       const startsBefore = await each(starts);
       const refused = new Set<LimitApp>();
+      // A mirror moves if the other server has room, and takes along only what the application has written.
+      const moves = servers === 1;
+      await each((app) => until(`${app.module} to write`, () => writes(app, moves)));
       // It is repeated, because applications free some space when they fail.
       // What they free in the meantime is left to the next round, since small steps would take minutes.
       const fill = `for size in 64M 4M 256K 4K; do for step in $(seq 64); do
@@ -182,7 +186,7 @@ describe('ready-made modules at their limits', { skip, timeout: 1_200_000 }, () 
         while (performance.now() < endMs) await Promise.all([act(), delay(1000)]);
       };
       await Promise.all([
-        each((app) => repeat(async () => (await writes(app)) || refused.add(app))),
+        each((app) => repeat(async () => (await writes(app, moves)) || refused.add(app))),
         ...hosts.map((host) => repeat(() => sh(host, fill))),
       ]);
       for (const host of hosts) await sh(host, `rm ${disk}/filler`);

@@ -13,6 +13,8 @@ export interface LimitApp {
   readonly prepare?: string;
   /** Shell code that stores the number `$i`, and succeeds if that was acknowledged. */
   readonly write?: string;
+  /** Shell code that makes an application write to its disk what it has acknowledged from its memory. */
+  readonly save?: string;
   /** Shell code that succeeds if the application serves, and prints the stored numbers. */
   readonly read: string;
 }
@@ -42,6 +44,7 @@ function general(mode: LimitApp['mode'], port: number): LimitApp {
       printf '#!/bin/sh\\npkill -KILL -F ${pid}; exit 0\\n' >bin/stop_${role}`,
     // The servers of a farm share no data.
     ...(mode !== 'farm' && { write: `${redis} -p ${port} RPUSH list $i` }),
+    ...(mode === 'mirror' && { save: `${redis} -p ${port} SAVE` }),
     read: `${redis} -p ${port} LRANGE list 0 -1`,
   };
 }
