@@ -127,7 +127,10 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
     const alerts = '<alerts><exec name="pager" path="/bin/true"/></alerts>';
     await changeCluster(s1, '</cluster>', `${alerts}</cluster>`);
     const plan = await s1.holdfast('upgrade', '-H', '*', '--dry-run');
-    assert.match(plan, /^s2 .*: drain web, restart\ns1 .*: drain web, swap db to s2, restart\n$/);
+    assert.match(
+      plan,
+      /^interruption: clients of db wait .*\ninterruption: clients of web lose .*\ns2 .*: drain web, restart\ns1 .*: drain web, swap db to s2, restart\n$/,
+    );
     const { starts, figures } = await world.underLoad(async () => {
       t.diagnostic(await s1.holdfast('upgrade', '-H', '*'));
     });

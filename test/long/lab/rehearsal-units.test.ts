@@ -84,7 +84,7 @@ describe('a rehearsal of units', { skip: lacksForSystemd('busybox-static') }, ()
     await sh(world.primary, 'systemctl start hard.socket hard');
     assert.match(
       await holdfast('protect hard --vip 10.50.1.1 --timing vm'),
-      /hard is at risk\n +nothing is replicated.*\n.*\n +proof: [^]*s2 passed a rehearsal \d+ s ago/,
+      /hard is at risk\n +on s1, nothing is replicated.*\n.*\n +proof: [^]*s2 passed a rehearsal \d+ s ago/,
     );
     assert.match(await holdfast('risk accept HF-RISK-146 hard'), /hard is protected/);
     assert.match(await holdfast('drill --reports hard'), /helper.service was started on demand/);
