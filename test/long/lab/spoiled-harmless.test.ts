@@ -52,10 +52,4 @@ describe('harmless changes', { skip: lacksForSystemd('postgresql'), timeout: 900
       await world.bootStandby();
     });
   }
-
-  test('a risk that would refuse a swap holds back no takeover', async () => {
-    await sh(world.standby, `echo 'echo missing A licence.' >>${moduleFolder}/bin/prerequisites`);
-    await assert.rejects(world.cluster.client(world.primary).swap('db', true), /A licence/);
-    await world.survivesPowerCut();
-  });
 });

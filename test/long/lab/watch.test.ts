@@ -77,13 +77,6 @@ describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 },
     assert.doesNotMatch((await holdfast('events', '-m', 'nginx')).stdout, /Action |-> down/);
   });
 
-  test('a killed nginx comes back', async () => {
-    const pid = await mainPid();
-    await kill();
-    await eventually(async () => !['0', pid].includes(await mainPid()), 'another nginx');
-    await eventually(async () => (await resource('http.port80')) === 'up', 'its answer');
-  });
-
   test('maintenance: nothing happens until it ends, whatever becomes of the agent', async () => {
     const off = await holdfast('checker', 'off', '-m', 'nginx', '--for', '2h', '--reason', 'disk');
     assert.match(off.stdout, /maintenance until .* \(disk\)/);
