@@ -26,7 +26,7 @@ import { completeKey } from './cluster/keys/files.ts';
 import { Keyring } from './cluster/keys/keyring.ts';
 import { KeyService } from './cluster/keys/service.ts';
 import { followRename } from './cluster/membership/rename-files.ts';
-import type { SyncParts } from './sync/parts.ts';
+import type { SyncParts } from './operations/sync/parts.ts';
 import { type ServerOptions, ServerService } from './cluster/membership/server-commands.ts';
 import { TokenStore } from './cluster/membership/join-token.ts';
 import type { ClusterConfig } from './config/model.ts';
@@ -34,11 +34,11 @@ import { consoleOf } from './config/console.ts';
 import { withAddresses } from './config/moved.ts';
 import { HoldfastError, stackOf } from './errors.ts';
 import { Alerts } from './agent/alerts/active-alerts.ts';
-import { type LoadedCluster, loadCluster } from './agent/configuration/cluster-file.ts';
+import { type LoadedCluster, loadCluster } from './agent/state/cluster-file.ts';
 import { consoleAccount } from './system/accounts.ts';
 import { Fabric, type FabricOptions } from './agent/network/fabric.ts';
-import { auditSync, AuditTrail } from './agent/history/audit-trail.ts';
-import { Journal } from './agent/history/journal.ts';
+import { auditSync, AuditTrail } from './agent/journal/audit-trail.ts';
+import { Journal } from './agent/journal/journal.ts';
 import { lightAddresses } from './agent/light/addresses.ts';
 import { takeLock } from './agent/lock.ts';
 import { createLogger, type Logger } from './system/logger.ts';
@@ -341,10 +341,10 @@ async function openSetUp(parts: Omit<SyncParts, 'local' | 'deployer'> & BackupPa
   const { Deployer } = await import('./cluster/modules/deployer.ts');
   const { Protector } = await import('./protect/protector.ts');
   const { LocalServer } = await import('./protect/local-server.ts');
-  const { SyncService } = await import('./sync/service.ts');
-  const { Backups } = await import('./agent/backup/service.ts');
+  const { SyncService } = await import('./operations/sync/service.ts');
+  const { Backups } = await import('./operations/backup/service.ts');
   const { backupPorts } = await import('./api/backup-ports.ts');
-  const { openRestores } = await import('./agent/backup/restores.ts');
+  const { openRestores } = await import('./operations/backup/restores.ts');
   const deployer = new Deployer(parts);
   const shared = {
     ...parts,

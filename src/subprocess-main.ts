@@ -16,23 +16,23 @@ const tasks: Readonly<Record<TaskName, Task>> = {
   discovery: async (order) => (await import('./protect/attachments.ts')).discoverAll(order),
   additions: async (order) => (await import('./protect/additions.ts')).findAdditions(order),
   survey: async (order) => (await import('./protect/survey.ts')).survey(order),
-  backupContents: async (order) => (await import('./agent/backup/contents.ts')).findContents(order),
-  backupPlace: async (order) => (await import('./agent/backup/place.ts')).examinePlace(order),
-  directories: async (order) =>
-    (await import('./agent/configuration/directories.ts')).lookAtDirectories(order),
-  inspection: async (order) => (await import('./agent/inspection/files.ts')).inspectFiles(order),
+  backupContents: async (order) => (await import('./backup/contents.ts')).findContents(order),
+  backupPlace: async (order) => (await import('./backup/place.ts')).examinePlace(order),
+  directories: async (order) => (await import('./machine/directories.ts')).lookAtDirectories(order),
+  inspection: async (order) => (await import('./machine/inspection/files.ts')).inspectFiles(order),
   keys: async (order) => (await pki()).signKeys(order),
-  links: async (order) => (await import('./agent/inspection/links.ts')).searchLinks(order),
+  links: async (order) => (await import('./machine/inspection/links.ts')).searchLinks(order),
   quarantine: async (order) => (await listing()).viewQuarantine(order),
   reader: async (input) => (await pki()).signReader(input),
   rename: async (input) => (await pki()).signRenamed(input),
   restore: async (order) => (await listing()).restoreFiles(order),
   restoreStep: async (step) => (await import('./backup/restore-files.ts')).carryOutStep(step),
-  scripts: async (order) => (await import('./agent/float/script-faults.ts')).examineScripts(order),
-  sync: async (order) => (await import('./agent/sync/tasks.ts')).carryOutTask(order),
+  scripts: async (order) =>
+    (await import('./machine/scripts/script-faults.ts')).examineScripts(order),
+  sync: async (order) => (await import('./sync/tasks.ts')).carryOutTask(order),
   trace: async (order) => (await import('./trace/capture.ts')).capture(order),
-  observation: async (order) => (await import('./agent/observation/usage.ts')).usageOf(order, []),
-  use: async (order) => (await import('./agent/drill/data-use.ts')).examineUse(order),
+  observation: async (order) => (await import('./machine/observation/usage.ts')).usageOf(order, []),
+  use: async (order) => (await import('./machine/data-use.ts')).examineUse(order),
 };
 
 interface Order {

@@ -6,8 +6,8 @@ import { HoldfastError } from '../errors.ts';
 import type { ModuleStatus, ModuleVerb } from '../contract/agent.ts';
 import type { Supervisor } from './app/supervisor.ts';
 import type { Farm } from './farm/runner.ts';
-import type { PeerNews } from './mirror/automatic/peer-heartbeats.ts';
-import type { Intake } from './offers/rule.ts';
+import type { PeerNews } from './peers/peer-heartbeats.ts';
+import type { Intake } from './policy/offers.ts';
 import { asReason, type Why } from '../messages/reason.ts';
 import { sentenceOf, whyFields } from '../messages/wording.ts';
 

@@ -2,12 +2,12 @@
 import { hostSystemd, isShuttingDown } from '../checkers/systemctl.ts';
 import { HoldfastError } from '../errors.ts';
 import { prepareShutdown } from './evacuation.ts';
-import { Admission } from './peers/admission.ts';
-import type { Exchange } from './peers/exchange.ts';
+import { Admission } from './membership/admission.ts';
+import type { Exchange } from './heartbeats/exchange.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import { reason, type Why } from '../messages/reason.ts';
 import { type Hosted, withoutConfig } from './hosted-module.ts';
-import { MaintenanceOrders } from './app/maintenance.ts';
+import { MaintenanceOrders } from './installed/maintenance.ts';
 import type { NodeContext } from './node-parts.ts';
 import { Reboots } from './reboot/reboots.ts';
 import { withoutOldRefusals } from './mirror/automatic/refusal-expiry.ts';

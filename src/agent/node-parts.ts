@@ -4,17 +4,17 @@ import type { ClusterConfig } from '../config/model.ts';
 import type { Beat } from '../native/beat.ts';
 import type { Paths } from '../system/paths.ts';
 import type { Alerts } from './alerts/active-alerts.ts';
-import type { LoadedCluster } from './configuration/cluster-file.ts';
+import type { LoadedCluster } from './state/cluster-file.ts';
 import type { Fabric } from './network/fabric.ts';
 import type { NodeStatus, PeerChannel, RemoteAgent, EventRecord } from '../contract/agent.ts';
-import type { Journal } from './history/journal.ts';
+import type { Journal } from './journal/journal.ts';
 import type { OpenAddresses } from './light/addresses.ts';
 import type { Logger } from '../system/logger.ts';
-import type { MetricsPage } from './metrics/prometheus-format.ts';
-import type { AddressChange } from './peers/address-change.ts';
+import type { MetricsPage } from '../system/prometheus-format.ts';
+import type { AddressChange } from './membership/address-change.ts';
 import type { PeerTable } from './peers/peers.ts';
 import type { EngineAccess } from './mirror/engine/process.ts';
-import type { ModuleTable } from './module-table.ts';
+import type { ModuleTable } from './installed/module-table.ts';
 
 export interface NodeParts {
   readonly paths: Paths;

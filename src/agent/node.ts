@@ -19,10 +19,10 @@ import { readUserlogs } from '../module/userlog.ts';
 import { providerSecretUsers } from '../provider/credentials.ts';
 import type { SecretUser } from '../system/secret.ts';
 import { version } from '../system/version.ts';
-import { RestoreGate } from './backup/restore-gate.ts';
-import { Configured } from './configuration/active-config.ts';
+import { RestoreGate } from './mirror/restore-gate.ts';
+import { Configured } from './installed/active-config.ts';
 import { detectionStatus } from './heartbeats/statistics.ts';
-import { Exchange } from './peers/exchange.ts';
+import { Exchange } from './heartbeats/exchange.ts';
 import type {
   Agent,
   ModuleStatus,
@@ -33,24 +33,24 @@ import type {
 } from '../contract/agent.ts';
 import { Proofs } from './drill/proofs.ts';
 import { Rehearsals } from './drill/rehearsal.ts';
-import { FarmOrders } from './farm/orders.ts';
+import { FarmOrders } from './module/farm-orders.ts';
 import type { Hosted } from './hosted-module.ts';
 import { Installer } from './configuration/installer.ts';
 import { type NodeContext, nodeContext, type NodeParts } from './node-parts.ts';
 import { agentMetrics } from './metrics/node-metrics.ts';
 import type { Mirrors } from './mirror/mirrors.ts';
-import { numbersOf } from './configuration/module-numbers.ts';
-import { ReleaseWatch } from './upgrade/running-release.ts';
-import { timingChains } from './configuration/deadlines.ts';
-import { runningServices, withModules } from './watch/discovery.ts';
-import { startUpkeep } from './network/upkeep.ts';
+import { numbersOf } from './state/module-numbers.ts';
+import { ReleaseWatch } from '../machine/running-release.ts';
+import { timingChains } from './policy/deadlines.ts';
+import { runningServices, withModules } from '../machine/discovery.ts';
+import { startUpkeep } from './upkeep/upkeep.ts';
 import type { Inspection } from '../contract/protection.ts';
 import type { TimingQuery, TimingRow, DetectionStatus } from '../contract/timing.ts';
-import { backupSecretUsers } from './backup/secrets.ts';
+import { backupSecretUsers } from '../backup/secrets.ts';
 import { ActiveCluster } from './configuration/active-cluster.ts';
 import { inspectModule } from './inspection/inspect.ts';
 import { Lifecycle } from './lifecycle.ts';
-import { ModuleTable } from './module-table.ts';
+import { ModuleTable } from './installed/module-table.ts';
 import { Observation } from './observation/service.ts';
 import { noticeMsOf } from './farm/notice.ts';
 import { inspectHealthPort } from './inspection/health-port.ts';

@@ -9,7 +9,7 @@ import { type CertificatePorts, CertificateWatch } from './alerts/certificate-ex
 import type { Fabric } from './network/fabric.ts';
 import type { Agent, NodeStatus } from '../contract/agent.ts';
 import { IdleWatch } from './network/idle-alert.ts';
-import type { MetricsPage } from './metrics/prometheus-format.ts';
+import type { MetricsPage } from '../system/prometheus-format.ts';
 import type { NodeHistory } from './history/history.ts';
 import { SecondLag } from './mirror/engine/secondary-lag.ts';
 import { TakeoverMetrics } from './metrics/takeover-metrics.ts';

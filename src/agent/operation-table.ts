@@ -11,7 +11,7 @@ import {
   type RunningOperation,
 } from '../contract/running-operations.ts';
 import { HoldfastError } from '../errors.ts';
-import { orderer } from './history/order-context.ts';
+import { orderer } from './journal/order-context.ts';
 
 /** A move takes an application away from a server, and a set-up changes what the servers have installed. */
 const roles = {

@@ -1,10 +1,10 @@
 /** Creates the runner that fits the configuration of a module, and owns what all runners share. */
 import type { ModuleConfig } from '../config/model.ts';
-import { openCheckPorts } from './app/check-ports.ts';
+import { openCheckPorts } from './check-ports.ts';
 import type { CheckPorts } from './app/checks.ts';
 import { ShutdownDelay } from './app/shutdown-delay.ts';
-import type { Configured } from './configuration/active-config.ts';
-import type { Exchange } from './peers/exchange.ts';
+import type { Configured } from './installed/active-config.ts';
+import type { Exchange } from './heartbeats/exchange.ts';
 import { Notify } from './float/notify.ts';
 import { FloatingRoutes } from './float/routes.ts';
 import { FloatFarm } from './float/runner.ts';

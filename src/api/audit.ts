@@ -4,9 +4,9 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { HoldfastError, messageOf } from '../errors.ts';
-import type { AuditTrail } from '../agent/history/audit-trail.ts';
-import type { Journal } from '../agent/history/journal.ts';
-import { inOrderOf } from '../agent/history/order-context.ts';
+import type { AuditTrail } from '../agent/journal/audit-trail.ts';
+import type { Journal } from '../agent/journal/journal.ts';
+import { inOrderOf } from '../agent/journal/order-context.ts';
 import type { AuditRecord, LoginReport } from '../contract/answers/audit.ts';
 import { plainAddress } from '../system/plain-address.ts';
 import type { Admittance, Need, Place } from './caller.ts';

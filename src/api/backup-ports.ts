@@ -1,8 +1,8 @@
 /** Connects the backups with the other servers, and with what `sync` knows of an application. */
-import type { findContents } from '../agent/backup/contents.ts';
-import type { BackupPorts, BackupStep } from '../agent/backup/ports.ts';
-import { orderer } from '../agent/history/order-context.ts';
-import { syncFolderOf } from '../agent/sync/run.ts';
+import type { findContents } from '../backup/contents.ts';
+import type { BackupPorts, BackupStep } from '../operations/backup/ports.ts';
+import { orderer } from '../agent/journal/order-context.ts';
+import { syncFolderOf } from '../sync/run.ts';
 import { hasCode } from '../backup/restic.ts';
 import { configureTogether } from '../cluster/modules/cluster-modules.ts';
 import { throwErrors } from '../cluster/modules/deploy-request.ts';
@@ -11,9 +11,9 @@ import type { AlertCommands } from '../contract/alert-delivery.ts';
 import { backupLimitMs } from '../contract/backup.ts';
 import { HoldfastError } from '../errors.ts';
 import { moduleDirs } from '../module/name.ts';
-import { leftOut, type SyncParts } from '../sync/parts.ts';
-import { post } from '../sync/steps.ts';
-import { scopeOf } from '../sync/transfer.ts';
+import { leftOut, type SyncParts } from '../operations/sync/parts.ts';
+import { post } from '../operations/sync/steps.ts';
+import { scopeOf } from '../operations/sync/transfer.ts';
 import { inSubprocess } from '../system/subprocess.ts';
 
 export interface BackupParts extends Pick<BackupPorts, 'clusterId' | 'alerts' | 'secretOf'> {

@@ -1,12 +1,12 @@
 /** What a route of the API is. The server, the checks and the OpenAPI description work with this form. */
 import * as z from 'zod';
 import type { Alerts } from '../agent/alerts/active-alerts.ts';
-import type { Restores } from '../agent/backup/restores.ts';
-import type { Backups } from '../agent/backup/service.ts';
+import type { Restores } from '../operations/backup/restores.ts';
+import type { Backups } from '../operations/backup/service.ts';
 import type { Agent } from '../contract/agent.ts';
-import type { AuditTrail } from '../agent/history/audit-trail.ts';
+import type { AuditTrail } from '../agent/journal/audit-trail.ts';
 import type { NodeHistory } from '../agent/history/history.ts';
-import type { Journal } from '../agent/history/journal.ts';
+import type { Journal } from '../agent/journal/journal.ts';
 import type { AlertCommands } from '../contract/alert-delivery.ts';
 import type { DrillCommands, EvacuationCommands } from '../contract/planned-work.ts';
 import type { UpgradeCommands } from '../contract/upgrade.ts';
@@ -16,7 +16,7 @@ import type { ClusterService } from '../cluster/membership/service.ts';
 import type { Deployer } from '../cluster/modules/deployer.ts';
 import type { Paths } from '../system/paths.ts';
 import type { Protector } from '../protect/protector.ts';
-import type { SyncService } from '../sync/service.ts';
+import type { SyncService } from '../operations/sync/service.ts';
 import type { Tracer } from '../trace/tracer.ts';
 import type { Views } from './views.ts';
 import type { PeopleService } from '../cluster/users/service.ts';

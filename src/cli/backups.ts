@@ -8,7 +8,7 @@ import type { Io } from './io.ts';
 /** Returns the configuration in force and the repository with its secrets. It needs root. */
 export async function localBackups(io: Io, module: string) {
   // This loads the XML library, for which other commands should not wait.
-  const { openLocally } = await import('../agent/backup/local.ts');
+  const { openLocally } = await import('../agent/state/backup-repository.ts');
   return openLocally(io.paths, (await io.connect().status()).node, module);
 }
 

@@ -8,7 +8,7 @@ import type { AgentClient } from '../client/client.ts';
 import { HoldfastError } from '../errors.ts';
 import type { NodeStatus } from '../contract/agent.ts';
 import { isAway, type UpgradeStatus } from '../contract/upgrade.ts';
-import { noteFile, takeLead } from '../agent/upgrade/lock.ts';
+import { noteFile, takeLead } from '../agent/state/upgrade-lock.ts';
 import { planRestarts, restartOf } from '../agent/upgrade/restart-plan.ts';
 import { duration } from './format.ts';
 import type { Io } from './io.ts';

@@ -1,5 +1,5 @@
 /** Applies changes of a module on all of its servers, or on none. */
-import { serves } from '../agent/protection/condition.ts';
+import { serves } from '../agent/policy/condition.ts';
 import type { AgentClient } from '../client/client.ts';
 import { judge, type NodeAnswer } from '../cluster/modules/all-or-none.ts';
 import { HoldfastError } from '../errors.ts';

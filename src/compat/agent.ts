@@ -1,6 +1,6 @@
 /** Former calls of the other parts of src/agent. */
 import * as derived from '../agent/alerts/derived-alerts.ts';
-import * as maintenance from '../agent/app/maintenance.ts';
+import * as maintenance from '../agent/installed/maintenance.ts';
 import * as installer from '../agent/configuration/installer.ts';
 import * as linkWatch from '../agent/farm/link-watch.ts';
 import * as farm from '../agent/farm/runner.ts';
@@ -8,7 +8,7 @@ import type { Hosted } from '../agent/hosted-module.ts';
 import * as runner from '../agent/module/runner.ts';
 import * as starts from '../agent/pending-starts.ts';
 import * as reboots from '../agent/reboot/reboots.ts';
-import * as stopped from '../agent/state/stopped-modules.ts';
+import * as stopped from '../agent/installed/stopped-modules.ts';
 import type { ModuleStatus } from '../contract/agent.ts';
 import { HoldfastError } from '../errors.ts';
 import { adaptCheckPorts, adaptRunner } from './app.ts';
@@ -62,14 +62,14 @@ export class Starts extends starts.Starts {
   }
 }
 
-/** @deprecated Use agent/state/stopped-modules. */
+/** @deprecated Use agent/installed/stopped-modules. */
 export class GivenUp extends stopped.GivenUp {
   override look(): void {
     super.look(() => false);
   }
 }
 
-/** @deprecated Use agent/app/maintenance. */
+/** @deprecated Use agent/installed/maintenance. */
 export class MaintenanceOrders extends maintenance.MaintenanceOrders {
   override async order(
     ...[module, entry, order]: Parameters<maintenance.MaintenanceOrders['order']>

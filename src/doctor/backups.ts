@@ -1,5 +1,5 @@
 /** Opens the repositories of backups, which a primary would otherwise first try after a swap. */
-import { openLocally } from '../agent/backup/local.ts';
+import { openLocally } from '../agent/state/backup-repository.ts';
 import { idOf } from '../backup/restic.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
 import type { Paths } from '../system/paths.ts';

@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, isIPv6 } from 'node:net';
-import { missingRules, readRulesets } from '../agent/firewall/check.ts';
+import { missingRules, readRulesets } from '../agent/network/firewall-check.ts';
 import { Pinger } from '../checkers/ping.ts';
 import type { DoctorFinding } from '../contract/doctor.ts';
 import { messageOf } from '../errors.ts';

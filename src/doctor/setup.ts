@@ -1,7 +1,7 @@
 /** Reads how this server is set up. It needs no agent, and changes no file. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { clusterInForce } from '../agent/configuration/cluster-file.ts';
+import { clusterInForce } from '../agent/state/cluster-file.ts';
 import { recordKind } from '../agent/state/module-record.ts';
 import { loadKeys, type NodeKeys } from '../cluster/certificates/pki.ts';
 import { parseClusterConfig } from '../config/cluster.ts';

@@ -1,7 +1,7 @@
 /** Asks libvirt whether this server could take over a guest. It changes nothing. */
 import { existsSync, readdirSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import { orNull, textOf } from '../agent/inspection/places.ts';
+import { orNull, textOf } from '../machine/places.ts';
 import { bytesText } from '../config/values.ts';
 import { capabilitiesFor, machineOptions } from './definition.ts';
 import { type Card, type Domain, readDomain } from './domain.ts';

@@ -1,6 +1,6 @@
 /** Looks at the files that a guest uses. */
 import { readSync } from 'node:fs';
-import { isWithin, readMounts, replicatedType } from '../agent/inspection/places.ts';
+import { isWithin, readMounts, replicatedType } from '../machine/places.ts';
 import { unlessAbsent, withRegular } from '../system/safe-path.ts';
 import type { Domain, Problem } from './domain.ts';
 import { folderNameOf } from './names.ts';

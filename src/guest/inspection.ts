@@ -1,6 +1,6 @@
 /** The inspection of a protected guest. It returns the lines of docs/reference/scripts.md. */
 import { existsSync } from 'node:fs';
-import { textOf } from '../agent/inspection/places.ts';
+import { textOf } from '../machine/places.ts';
 import { isActive, snapshotsOf } from './definition.ts';
 import { type Domain, filesOf, filesOfSnapshot, readDomain, tpmFolderOf } from './domain.ts';
 import { bootLacks, uplinksOf, whyNoRestore } from './fitness.ts';

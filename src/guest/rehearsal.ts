@@ -1,7 +1,7 @@
 /** Adapts libvirt and a guest to the sandbox of a rehearsal, in which all changes are discarded. */
 import { appendFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { orNull, textOf } from '../agent/inspection/places.ts';
+import { orNull, textOf } from '../machine/places.ts';
 import { answerOf } from '../system/answer.ts';
 import { elementsAt, textAt, withDocument } from './domain.ts';
 import type { GuestStore } from './store.ts';

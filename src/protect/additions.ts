@@ -1,5 +1,5 @@
 /** Finds what a further order adds to a module. This touches disks, and so runs in a process of its own. */
-import { isWithin } from '../agent/inspection/places.ts';
+import { isWithin } from '../machine/places.ts';
 import type { Preset } from '../presets/preset.ts';
 import { guestsOf, withAttachments } from './attachments.ts';
 import { unique } from './commands.ts';

@@ -1,8 +1,8 @@
 /** Adds to an application what must move with it: its jobs, its host name, and units with sockets in its directories. */
-import { socketOwners } from '../agent/inspection/socket-owners.ts';
-import { familyOf, findJobs, packagedJobs, runsCron } from '../agent/jobs/find.ts';
-import { environmentOf, guardOf } from '../agent/jobs/guard.ts';
-import type { Scope } from '../agent/jobs/scope.ts';
+import { socketOwners } from '../machine/inspection/socket-owners.ts';
+import { familyOf, findJobs, packagedJobs, runsCron } from '../machine/jobs/find.ts';
+import { environmentOf, guardOf } from '../machine/jobs/guard.ts';
+import type { Scope } from '../machine/jobs/scope.ts';
 import type { RunningService } from '../contract/agent.ts';
 import { HoldfastError } from '../errors.ts';
 import { optionalUnits } from '../presets/ask.ts';

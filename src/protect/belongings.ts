@@ -9,9 +9,9 @@ import {
   readMounts,
   textOf,
   typeAt,
-} from '../agent/inspection/places.ts';
-import { Packages, plainName } from '../agent/observation/packages.ts';
-import { isCommonFolder, isIdentity, isOfSystem } from '../agent/observation/rules.ts';
+} from '../machine/places.ts';
+import { Packages, plainName } from '../machine/observation/packages.ts';
+import { isCommonFolder, isIdentity, isOfSystem } from '../machine/observation/rules.ts';
 import { linesOf, type Unit, unique } from './commands.ts';
 
 export const sitePlaces = ['/var/www', '/srv'];

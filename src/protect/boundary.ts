@@ -1,9 +1,9 @@
 /** Draws the boundary of a mirror around all that changes together, so that it travels in one stream. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { isWithin, orNull, readMounts, textOf } from '../agent/inspection/places.ts';
-import { textsOf } from '../agent/inspection/samples.ts';
-import { Packages } from '../agent/observation/packages.ts';
-import { isCommonFolder, treeOf } from '../agent/observation/rules.ts';
+import { isWithin, orNull, readMounts, textOf } from '../machine/places.ts';
+import { textsOf } from '../machine/samples.ts';
+import { Packages } from '../machine/observation/packages.ts';
+import { isCommonFolder, treeOf } from '../machine/observation/rules.ts';
 import { parseCgroup } from '../core/checks/services.ts';
 import { checkFileSystem } from '../doctor/platform.ts';
 import { searchHolders } from '../native/replica.ts';

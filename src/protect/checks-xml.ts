@@ -5,7 +5,7 @@ import {
   moduleName,
   requestAttributes,
   scriptOf,
-} from '../agent/watch/service-module.ts';
+} from '../agent/templates/service-module.ts';
 import { element, type Lines } from '../config/xml-writer.ts';
 import { guestPreset } from '../guest/names.ts';
 

@@ -1,6 +1,6 @@
 /** Chooses the requests that prove an application healthy: one for each of its units. */
 import { addressFor, chooseRequest } from '../agent/watch/port-checks.ts';
-import type { HealthCheck, PortCheck } from '../agent/watch/service-module.ts';
+import type { HealthCheck, PortCheck } from '../agent/templates/service-module.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ServicePort } from '../core/checks/services.ts';
 import { HoldfastError } from '../errors.ts';

@@ -1,10 +1,10 @@
 /** Finds the directories in which an application keeps its state. */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import { isDisposable, isWithin, orNull, readMounts, textOf } from '../agent/inspection/places.ts';
-import { findWrites } from '../agent/inspection/writes.ts';
-import { Packages } from '../agent/observation/packages.ts';
-import { belongsToServer } from '../agent/observation/rules.ts';
+import { isDisposable, isWithin, orNull, readMounts, textOf } from '../machine/places.ts';
+import { findWrites } from '../machine/inspection/writes.ts';
+import { Packages } from '../machine/observation/packages.ts';
+import { belongsToServer } from '../machine/observation/rules.ts';
 import type { PlannedDirectory } from '../contract/protect.ts';
 import { mountAt, unescapePath } from '../core/checks/filesystem.ts';
 import { safeRealPath } from '../system/safe-path.ts';

@@ -1,9 +1,9 @@
 /** Finds out what an application consists of. This touches its disks, and so runs in a process of its own. */
 import { existsSync } from 'node:fs';
-import { type BackendSearch, backendsOf } from '../agent/inspection/backends.ts';
-import { isWithin, textOf } from '../agent/inspection/places.ts';
-import { outermostOf } from '../agent/observation/learned.ts';
-import { isAccessSetting, isCommonFolder, isEngine, treeOf } from '../agent/observation/rules.ts';
+import { type BackendSearch, backendsOf } from '../machine/inspection/backends.ts';
+import { isWithin, textOf } from '../machine/places.ts';
+import { outermostOf } from '../machine/observation/learned.ts';
+import { isAccessSetting, isCommonFolder, isEngine, treeOf } from '../machine/observation/rules.ts';
 import type { RunningService } from '../contract/agent.ts';
 import type { ProtectOrder } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';

@@ -1,7 +1,7 @@
 /** The place of `sync` in the plan and in the sequence of `protect`. */
 import { existsSync } from 'node:fs';
-import { outermostOf } from '../agent/observation/learned.ts';
-import type { Scope } from '../agent/sync/snapshot.ts';
+import { outermostOf } from '../machine/observation/learned.ts';
+import type { Scope } from '../sync/snapshot.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';
 import type { SyncedServer } from '../contract/sync.ts';
 import { HoldfastError, messageOf } from '../errors.ts';

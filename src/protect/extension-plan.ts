@@ -1,9 +1,9 @@
 /** Works out what a further order of `protect` would add to a module. It changes nothing. */
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { isWithin, textOf } from '../agent/inspection/places.ts';
+import { isWithin, textOf } from '../machine/places.ts';
 import { userconfig } from '../agent/templates/history.ts';
-import { checkText } from '../agent/watch/service-module.ts';
+import { checkText } from '../agent/templates/service-module.ts';
 import { elementsIn, nameIn, spell } from '../config/spelling.ts';
 import type { ProtectOrder, ProtectPlan } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { unordered } from '../agent/history/order-context.ts';
-import { isWithin } from '../agent/inspection/places.ts';
+import { unordered } from '../agent/journal/order-context.ts';
+import { isWithin } from '../machine/places.ts';
 import { engineFolder } from '../agent/mirror/ports.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { stopOn } from '../cluster/modules/undo.ts';

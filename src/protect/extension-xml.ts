@@ -1,5 +1,5 @@
 /** Adds to the userconfig.xml of a module. Everything that is there keeps its spelling. */
-import { isWithin } from '../agent/inspection/places.ts';
+import { isWithin } from '../machine/places.ts';
 import {
   adopt,
   append,

@@ -1,5 +1,5 @@
 /** The last step of `protect`, whose outcome shows only in the verdict. */
-import { isEngine } from '../agent/observation/rules.ts';
+import { isEngine } from '../machine/observation/rules.ts';
 import { modulePath } from '../agent/upgrade/moves.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import { unlessSilent } from '../cluster/modules/reach.ts';

@@ -1,7 +1,7 @@
 /** Works out how an application would be protected, and what stands in the way. It changes nothing. */
 import { randomUUID } from 'node:crypto';
-import { isWithin } from '../agent/inspection/places.ts';
-import { checkText, moduleName } from '../agent/watch/service-module.ts';
+import { isWithin } from '../machine/places.ts';
+import { checkText, moduleName } from '../agent/templates/service-module.ts';
 import { onEach, serverOf } from '../cluster/modules/cluster-modules.ts';
 import { isProxied, parseArrival, withArrival } from '../config/arrival-option.ts';
 import { networkChoices } from '../config/form.ts';

@@ -1,6 +1,6 @@
 /** Works out how `--port` moves a module to another TCP port, on which its application already listens. */
 import { failureOf } from '../agent/watch/port-checks.ts';
-import type { PortCheck } from '../agent/watch/service-module.ts';
+import type { PortCheck } from '../agent/templates/service-module.ts';
 import type { ReadyConfig } from '../config/model.ts';
 import { parseModuleConfig } from '../config/module.ts';
 import {

@@ -1,7 +1,7 @@
 /** Accepts the orders `protect` and `unprotect`, and completes the undoing of those that were interrupted. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomUUID } from 'node:crypto';
-import type { Journal } from '../agent/history/journal.ts';
+import type { Journal } from '../agent/journal/journal.ts';
 import { type OperationHandle, OperationTable } from '../agent/operation-table.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { errorFrom } from '../cluster/modules/deploy-request.ts';

@@ -1,6 +1,6 @@
 /** What a server was like before `protect`. It is on the disk before the first change, and until the last one is undone. */
 import * as z from 'zod';
-import { Scope } from '../agent/jobs/scope.ts';
+import { Scope } from '../machine/jobs/scope.ts';
 import type { ProtectPlan } from '../contract/protect.ts';
 import type { StoreKind } from '../system/store.ts';
 

@@ -1,5 +1,5 @@
 /** Asks a server for a step, be it this one or another. */
-import type { Scope } from '../agent/sync/snapshot.ts';
+import type { Scope } from '../sync/snapshot.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { unlessSilent } from '../cluster/modules/reach.ts';
 import type { SyncedServer, SyncOrder } from '../contract/sync.ts';

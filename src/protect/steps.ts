@@ -1,6 +1,6 @@
 /** The steps that the server which protects an application asks of each server. */
 import * as z from 'zod';
-import { Shares } from '../agent/jobs/scope.ts';
+import { Shares } from '../machine/jobs/scope.ts';
 import { Assignment, Ending, Extension, WantedFile } from './record.ts';
 import { SurveyOrder } from './survey.ts';
 

@@ -2,16 +2,10 @@
 import { existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
-import { traitsOfPath } from '../agent/inspection/checksums.ts';
-import {
-  isWithin,
-  leadsTo,
-  readMounts,
-  replicatedType,
-  textOf,
-} from '../agent/inspection/places.ts';
-import { inspectUnits } from '../agent/inspection/units.ts';
-import { isDynamic } from '../agent/sync/accounts.ts';
+import { traitsOfPath } from '../machine/inspection/checksums.ts';
+import { isWithin, leadsTo, readMounts, replicatedType, textOf } from '../machine/places.ts';
+import { inspectUnits } from '../machine/inspection/units.ts';
+import { isDynamic } from '../sync/accounts.ts';
 import { checkFileSystem, checkFuse } from '../doctor/platform.ts';
 import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';

@@ -2,11 +2,11 @@
  * Gives real requests to a module that `protect` made without them. They must be tried on the
  * running application, and all servers need the same ones, so each asks the first that serves.
  */
-import { listedUnits } from '../agent/app/listed-units.ts';
-import { serves } from '../agent/protection/condition.ts';
+import { listedUnits } from '../checkers/listed-units.ts';
+import { serves } from '../agent/policy/condition.ts';
 import { lacksRequests, protectComments } from '../agent/templates/history.ts';
 import { presetsOfModule } from '../agent/templates/preset-update.ts';
-import { scriptOf } from '../agent/watch/service-module.ts';
+import { scriptOf } from '../agent/templates/service-module.ts';
 import type { Servers } from '../cluster/modules/cluster-modules.ts';
 import { mergeConfig } from '../config/merge.ts';
 import type { ModuleConfig } from '../config/model.ts';

@@ -2,7 +2,7 @@
 import { existsSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import * as z from 'zod';
-import { isWithin, readMounts, replicatedType } from '../agent/inspection/places.ts';
+import { isWithin, readMounts, replicatedType } from '../machine/places.ts';
 import { bytesText, formatSize, parseSize } from '../config/values.ts';
 import { defaultStoreOf, storeNameOf, volumeBytes } from '../config/volumes.ts';
 import type { PlannedDirectory, ProtectOrder } from '../contract/protect.ts';

@@ -253,7 +253,7 @@ export class Keeper {
       if (peer.summary !== noSummary) this.emit({ kind: 'summary', node, summary: peer.summary });
       if (peer.known) this.#emitPeer(node, peer);
     }
-    // Like src/agent/peers/exchange.ts: a farm that continues with an open filter must shut it first.
+    // Like src/agent/heartbeats/exchange.ts: a farm that continues with an open filter must shut it first.
     if (this.mustShut) this.emit({ kind: 'hung' });
   }
 

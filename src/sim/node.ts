@@ -316,7 +316,7 @@ export class SimNode {
     }
   }
 
-  /** Handles the answer to a call. A server that is out of the cluster stops its module (src/agent/peers/admission.ts). */
+  /** Handles the answer to a call. A server that is out of the cluster stops its module (src/agent/membership/admission.ts). */
   onCallAnswered(node: number, answer: { accepts: boolean; admits: boolean }): void {
     this.answers = withAnswer(this.answers, node, answer, this.nowMs);
     const isOut = this.world.admissionRules.isOut(this.answers, this.nowMs);

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { alertId } from '../../messages/alert-ids.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Alert } from '../../contract/agent.ts';
-import type { MetricsPage } from '../metrics/prometheus-format.ts';
+import type { MetricsPage } from '../../system/prometheus-format.ts';
 
 export interface CertificatePorts {
   /** The certificates that the agent uses, in PEM format. */

@@ -4,7 +4,7 @@ import { openProgram } from '../../alerts/channels/program.ts';
 import { DeliveryError, type Message } from '../../alerts/message.ts';
 import type { BeatConfig, ChannelConfig } from '../../config/alerts-model.ts';
 import { nobodyAccount } from '../../system/accounts.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import { SenderProcess } from './sender-process.ts';
 import type { Attempt } from '../../contract/alert-delivery.ts';
 import type { AlertSettings } from './settings.ts';

@@ -9,7 +9,7 @@ import { Ledger } from '../../alerts/ledger.ts';
 import type { Outbox } from '../../alerts/outbox.ts';
 import type { HoldfastError } from '../../errors.ts';
 import type { EventRecord } from '../../contract/agent.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 import { envelopeIn, follow, type Surroundings } from './records.ts';
 

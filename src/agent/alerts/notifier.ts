@@ -21,7 +21,7 @@ import { type HoldfastError, stackOf } from '../../errors.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from './active-alerts.ts';
 import type { Agent, Alert, EventRecord, NodeStatus, PeerStatus } from '../../contract/agent.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import type { Logger } from '../../system/logger.ts';
 import { LedgerCheckpoint } from './ledger-checkpoint.ts';
 import { Channels } from './channels.ts';

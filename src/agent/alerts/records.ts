@@ -4,7 +4,7 @@ import { Envelope, Fact } from '../../alerts/forms.ts';
 import type { Ledger } from '../../alerts/ledger.ts';
 import type { AlertChange } from './active-alerts.ts';
 import type { EventRecord } from '../../contract/agent.ts';
-import type { JournalEntry } from '../history/journal.ts';
+import type { JournalEntry } from '../journal/journal.ts';
 import type { Notice } from './derived-alerts.ts';
 import type { HoldfastEvent } from '../../messages/events.ts';
 import { eventOf } from '../../messages/legacy.ts';

@@ -38,7 +38,7 @@ import {
 import type { ResourceState } from '../../core/checks/failover-rules.ts';
 import { changedChecks, momentOf, rulesOf } from './check-rules.ts';
 import { aliveAlert, sharedAddrs } from './health-gate.ts';
-import { careOf, withListedUnits } from './listed-units.ts';
+import { careOf, withListedUnits } from '../../checkers/listed-units.ts';
 import type { StartGate } from './scripts.ts';
 import type { ShutdownDelay } from './shutdown-delay.ts';
 import type { Why } from '../../messages/reason.ts';

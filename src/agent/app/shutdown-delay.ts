@@ -15,8 +15,8 @@ import { answerOf } from '../../system/answer.ts';
 import type { Paths } from '../../system/paths.ts';
 import { readUnits } from '../../system/units.ts';
 import { noticeMsOf } from '../farm/notice.ts';
-import { daemonPid } from '../upgrade/running-release.ts';
-import { listedUnits } from './listed-units.ts';
+import { daemonPid } from '../../machine/running-release.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
 
 /** systemd waits no longer for an agent that hangs. This covers the drain, and the mirrors that stop first. */
 const limitMs = 60_000;

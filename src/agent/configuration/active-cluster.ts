@@ -4,7 +4,7 @@ import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { NodeParts } from '../node-parts.ts';
-import { type LoadedCluster, storeCluster } from './cluster-file.ts';
+import { type LoadedCluster, storeCluster } from '../state/cluster-file.ts';
 
 const refusedAlert = alertId('clusterRefused');
 

@@ -18,12 +18,12 @@ import {
   uninstallModule,
 } from '../../module/package.ts';
 import { checksumOf } from '../../presets/module-files.ts';
-import type { Configured, Entry } from './active-config.ts';
+import type { Configured, Entry } from '../installed/active-config.ts';
 import type { Draft, Prepared, StoredConfig } from '../../contract/configuration.ts';
 import type { ConfigReview, ModuleStatus } from '../../contract/agent.ts';
-import { chooseNumber, numbersOf } from './module-numbers.ts';
+import { chooseNumber, numbersOf } from '../state/module-numbers.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { orderer } from '../history/order-context.ts';
+import { orderer } from '../journal/order-context.ts';
 import { findPrerequisites } from './prerequisites.ts';
 import { RecordFile } from '../state/module-record.ts';
 import type { Amendment, ModuleUpdate } from '../../contract/module-update.ts';
@@ -35,8 +35,8 @@ import { planUpdate, type Situation, unsafeScripts } from '../templates/update-p
 import { formerVersions, noteVersion } from './config-history.ts';
 import { tryReady } from '../app/health-gate.ts';
 import { Turns } from '../../system/keyed-queue.ts';
-import type { ModuleTable } from '../module-table.ts';
-import type { Exchange } from '../peers/exchange.ts';
+import type { ModuleTable } from '../installed/module-table.ts';
+import type { Exchange } from '../heartbeats/exchange.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 
 export interface InstallerPorts extends Omit<NodeContext, 'modules'> {

@@ -1,10 +1,10 @@
 /** Finds out where modules serve: from this agent, from the heartbeats, or else by asking the other agents. */
 import type { Whereabouts } from '../../checkers/dependency.ts';
 import { moduleFlag } from '../../native/beat.ts';
-import { unordered } from '../history/order-context.ts';
+import { unordered } from '../journal/order-context.ts';
 import { moduleKey } from '../network/fabric.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { serves } from '../protection/condition.ts';
+import { serves } from '../policy/condition.ts';
 
 type Ports = Pick<
   NodeContext,

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { answerOf } from '../../system/answer.ts';
 import { execute } from '../../system/spawn.ts';
-import { orNull, textOf } from '../inspection/places.ts';
+import { orNull, textOf } from '../../machine/places.ts';
 import { imitateNetwork } from './network.ts';
 import { bootTarget, networkDevice, type Surroundings } from './surroundings.ts';
 

@@ -8,8 +8,8 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { execute } from '../../system/spawn.ts';
-import { orNull } from '../inspection/places.ts';
-import type { Listener } from '../inspection/listeners.ts';
+import { orNull } from '../../machine/places.ts';
+import type { Listener } from '../../machine/listeners.ts';
 
 /** A service may listen only some time after its start. */
 const patience = { tries: 600, everyMs: 100 };

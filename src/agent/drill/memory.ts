@@ -1,7 +1,7 @@
 /** Watches the memory of a sandbox from inside, where /proc shows only its own processes. */
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { textOf } from '../inspection/places.ts';
+import { textOf } from '../../machine/places.ts';
 
 const lookMs = 250;
 

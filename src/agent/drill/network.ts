@@ -6,7 +6,7 @@ import { nearest } from '../../config/reach.ts';
 import { answerOf } from '../../system/answer.ts';
 import { isRoutingDevice } from '../../system/own-interfaces.ts';
 import { execute } from '../../system/spawn.ts';
-import { orNull, textOf } from '../inspection/places.ts';
+import { orNull, textOf } from '../../machine/places.ts';
 
 export interface Network {
   /** Commands for `ip -batch`. */

@@ -12,7 +12,7 @@ import { ownInterfaces } from '../../system/own-interfaces.ts';
 import type { Paths } from '../../system/paths.ts';
 import { packageRoot } from '../../system/version.ts';
 import { engineFolder } from '../mirror/ports.ts';
-import type { UseOrder } from './data-use.ts';
+import type { UseOrder } from '../../machine/data-use.ts';
 import type { RehearsalOrder } from './rehearsal-steps.ts';
 import { drillOf, runsUnits } from './settings.ts';
 import { surroundingsOf } from './surroundings.ts';

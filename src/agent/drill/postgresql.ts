@@ -5,7 +5,7 @@
 import { appendFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { execute } from '../../system/spawn.ts';
-import { textOf } from '../inspection/places.ts';
+import { textOf } from '../../machine/places.ts';
 import { throughFd, withRegular } from '../../system/safe-path.ts';
 
 const sinceVersion = 14;

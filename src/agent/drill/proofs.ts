@@ -24,12 +24,12 @@ import { sentenceOf } from '../../messages/wording.ts';
 import { moduleDirs } from '../../module/name.ts';
 import { DurableFile } from '../../system/store.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
-import { listedUnits } from '../app/listed-units.ts';
-import type { Entry } from '../configuration/active-config.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
+import type { Entry } from '../installed/active-config.ts';
 import { untilTransition } from '../inspection/inspect.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { serves } from '../protection/condition.ts';
-import type { examineUse, UseOrder } from './data-use.ts';
+import { serves } from '../policy/condition.ts';
+import type { examineUse, UseOrder } from '../../machine/data-use.ts';
 import { noProof, proofKind, type StoredProof } from './proof-file.ts';
 import { runsUnits } from './settings.ts';
 

@@ -13,7 +13,7 @@ import type { Sandbox } from '../../native/sandbox.ts';
 import { viewsSinceVersion } from '../../native/view.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { controlSocket, type EngineAccess } from '../mirror/engine/process.ts';
 import { orderFor, type RehearsalOptions, sandboxFor, setupMs, unitsOrderFor } from './orders.ts';

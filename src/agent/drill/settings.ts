@@ -2,7 +2,7 @@
 import { hostSystemd, whyNoSystemd } from '../../checkers/systemctl.ts';
 import { drillDefaults } from '../../config/drill.ts';
 import type { DrillConfig, ModuleConfig } from '../../config/model.ts';
-import { listedUnits } from '../app/listed-units.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
 
 /** Returns true for a mirror whose application consists of systemd units. */
 export const runsUnits = (config: ModuleConfig): boolean =>

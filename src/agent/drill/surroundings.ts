@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { answerOf } from '../../system/answer.ts';
 import { readMounts } from '../../system/mounts.ts';
 import { readUnits, type Unit } from '../../system/units.ts';
-import { type Listener, readListeners } from '../inspection/listeners.ts';
+import { type Listener, readListeners } from '../../machine/listeners.ts';
 import { type Network, readNetwork } from './network.ts';
 
 export interface Surroundings {

@@ -5,12 +5,18 @@ import type { ReadyConfig } from '../../config/model.ts';
 import { redirectedSetting } from '../../core/protection/data-use.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { execute } from '../../system/spawn.ts';
-import { isWithin } from '../inspection/places.ts';
-import { isIdentity, isNameService, isOfSystem } from '../observation/rules.ts';
+import { isWithin } from '../../machine/places.ts';
+import { isIdentity, isNameService, isOfSystem } from '../../machine/observation/rules.ts';
 import { bootSystemd } from './boot.ts';
-import { copyAt, examineUse, pathSettings, type UseOrder, withWorkers } from './data-use.ts';
+import {
+  copyAt,
+  examineUse,
+  pathSettings,
+  type UseOrder,
+  withWorkers,
+} from '../../machine/data-use.ts';
 import { startOnDemand } from './helpers.ts';
-import { applyCandidate, readCandidate } from '../sync/candidate.ts';
+import { applyCandidate, readCandidate } from '../../sync/candidate.ts';
 import { soughtAddresses } from './network.ts';
 import { spareDatabaseFiles } from './postgresql.ts';
 import type { Surroundings } from './surroundings.ts';

@@ -31,8 +31,9 @@ import { BalancerNotice } from './notice.ts';
 import { FarmNews } from './view-events.ts';
 import { balancingOf, groupsOf, partRules, partVips } from './filter-rules.ts';
 import { type ClusterTimes, retimed, timesFor } from './timing.ts';
-import { linkless } from '../network/interfaces.ts';
-import { memberTakesClients } from '../offers/rule.ts';
+import { linkless } from '../../machine/interfaces.ts';
+import { memberTakesClients } from '../policy/offers.ts';
+import type { Orders } from '../state/runtime.ts';
 import { StateWaiter } from '../state-waiter.ts';
 import { portError, type PortFault, type PortWatch } from '../switch-port/faults.ts';
 import type { TunnelWatch } from '../tunnel/watch.ts';
@@ -78,8 +79,7 @@ const socketScanMs = 1000;
 /** An event without its time, which the farm adds. */
 type Untimed<E> = E extends FarmEvent ? Omit<E, 'nowMs'> : never;
 
-/** What operators have ordered for this server. It applies until they stop the module. */
-export type Orders = Pick<Snapshot, 'draining' | 'powers'>;
+export type { Orders };
 
 export const ordersOf = ({ draining, powers }: Orders): Orders => ({ draining, powers });
 

@@ -2,7 +2,7 @@
 import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { shortestSuspectMs } from '../../config/silence.ts';
 import type { FarmTiming } from '../../core/farm/types.ts';
-import { suspectMs } from '../configuration/deadlines.ts';
+import { suspectMs } from '../policy/deadlines.ts';
 
 export type ClusterTimes = Omit<FarmTiming, 'drainTimeoutMs'>;
 

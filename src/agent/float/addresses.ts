@@ -3,7 +3,7 @@ import { alertId } from '../../messages/alert-ids.ts';
 import type { ModuleConfig } from '../../config/model.ts';
 import type { Link } from '../../native/link.ts';
 import { clearAddresses, MirrorVip, type MirrorVipPorts } from '../mirror/vip/primary.ts';
-import { gatewayOf } from '../network/gateway-table.ts';
+import { gatewayOf } from '../../machine/gateway-table.ts';
 import type { FloatingRoutes } from './routes.ts';
 
 export interface AddressPorts

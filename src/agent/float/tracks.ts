@@ -14,7 +14,7 @@ import { type Group, signalGroup } from '../../module/process.ts';
 import { insecureExit } from '../../module/script-security.ts';
 import { within } from '../../system/time-limit.ts';
 import type { ScriptPorts } from '../app/scripts.ts';
-import type { Links } from '../network/interfaces.ts';
+import type { Links } from '../../machine/interfaces.ts';
 import { keepForNext, Kept } from '../state/runtime.ts';
 import { failureOf, lateMs, startTrack } from './programs.ts';
 

@@ -5,9 +5,9 @@ import type { ModuleConfig } from '../../config/model.ts';
 import type { Prerequisite, Trial } from '../../contract/configuration.ts';
 import type { LinkDevice } from '../../native/link.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
-import { keepalivedUseText } from './keepalived-use.ts';
+import { keepalivedUseText } from '../../machine/scripts/keepalived-use.ts';
 import { endOf, failureOf, type ProgramPorts, settingOf, startTrack } from './programs.ts';
-import type { examineScripts, Script } from './script-faults.ts';
+import type { examineScripts, Script } from '../../machine/scripts/script-faults.ts';
 
 const examineMs = 20_000;
 const runMs = 60_000;

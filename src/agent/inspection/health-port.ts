@@ -5,8 +5,8 @@ import type { ModuleConfig } from '../../config/model.ts';
 import type { RiskFinding } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
-import { missingRules, readRulesets } from '../firewall/check.ts';
-import { needsHealthPort } from '../offers/rule.ts';
+import { missingRules, readRulesets } from '../network/firewall-check.ts';
+import { needsHealthPort } from '../policy/offers.ts';
 
 export async function inspectHealthPort(
   config: ModuleConfig,

@@ -19,20 +19,20 @@ import { moduleDirs } from '../../module/name.ts';
 import { runPrerequisites } from '../../module/prerequisites.ts';
 import { architecture } from '../../system/architecture.ts';
 import { inSubprocess } from '../../system/subprocess.ts';
-import { listedUnits } from '../app/listed-units.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
 import { ineffectiveTracks } from '../float/trial.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { coverageOf, doubtAbout, findingsOf } from '../observation/findings.ts';
-import { outermostOf } from '../observation/learned.ts';
+import { outermostOf } from '../../machine/observation/learned.ts';
 import { isObserved } from '../observation/recorder.ts';
 import type { Observation } from '../observation/service.ts';
 import type { Providers } from '../provider/service.ts';
 import { routedAddrs } from '../route/service.ts';
-import { checksumOf } from './checksums.ts';
-import type { inspectFiles, Known, Role } from './files.ts';
+import { checksumOf } from '../../machine/inspection/checksums.ts';
+import type { inspectFiles, Known, Role } from '../../machine/inspection/files.ts';
 import { inspectHealthPort } from './health-port.ts';
-import type { Scope, searchLinks } from './links.ts';
+import type { Scope, searchLinks } from '../../machine/inspection/links.ts';
 import {
   balancedAddress,
   inspectDevices,
@@ -40,10 +40,10 @@ import {
   inspectPort,
   inspectTunnel,
 } from './network.ts';
-import { isWithin, needsNoCopy, readMounts, typeAt } from './places.ts';
-import { watchRestarts } from './restart-watch.ts';
+import { isWithin, needsNoCopy, readMounts, typeAt } from '../../machine/places.ts';
+import { watchRestarts } from '../../machine/inspection/restart-watch.ts';
 import { inspectRoutes } from './routes.ts';
-import { judgePrerequisites } from './script.ts';
+import { judgePrerequisites } from '../../machine/inspection/script.ts';
 
 export type InspectionPorts = Pick<
   NodeContext,

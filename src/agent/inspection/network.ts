@@ -9,10 +9,10 @@ import type { RiskFinding, Trait } from '../../contract/protection.ts';
 import { reason } from '../../messages/reason.ts';
 import type { Link } from '../../native/link.ts';
 import { listeningSockets } from '../../system/sockets.ts';
-import { missingRules, readRulesets, type Service, servicesOf } from '../firewall/check.ts';
+import { missingRules, readRulesets, type Service, servicesOf } from '../network/firewall-check.ts';
 import type { Fabric } from '../network/fabric.ts';
-import type { Tunnel } from '../tunnel/tunnel.ts';
-import type { Role } from './files.ts';
+import type { Tunnel } from '../network/tunnel.ts';
+import type { Role } from '../../machine/inspection/files.ts';
 
 /** `routedDevice` returns the device of addresses that need not be in a network of this server. */
 export function inspectDevices(

@@ -1,6 +1,6 @@
 /** The metrics of a mirror's backups. Its servers report the same values. */
 import { type BackupStatus, backupWorkKinds } from '../../contract/backup.ts';
-import type { MetricsPage } from './prometheus-format.ts';
+import type { MetricsPage } from '../../system/prometheus-format.ts';
 
 export function writeBackup(page: MetricsPage, module: string, status: BackupStatus): void {
   const { latest, everyMs, isOverdue, failure, lastProof, lastPassedProof, work } = status;

@@ -15,9 +15,9 @@ import type {
 } from '../../contract/agent.ts';
 import type { Protection } from '../../contract/protection.ts';
 import { writeBackup } from './backup-metrics.ts';
-import { MetricsPage } from './prometheus-format.ts';
+import { MetricsPage } from '../../system/prometheus-format.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { writeRelease } from '../upgrade/running-release.ts';
+import { writeRelease } from '../../machine/running-release.ts';
 import { countsOf } from '../history/sampling.ts';
 
 export interface NodeMetrics {

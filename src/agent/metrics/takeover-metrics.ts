@@ -4,7 +4,7 @@
  */
 import { type Takeover, TakeoverReader } from '../../core/history/takeover-timing.ts';
 import type { Agent, EventRecord, ModuleStatus } from '../../contract/agent.ts';
-import type { MetricsPage } from './prometheus-format.ts';
+import type { MetricsPage } from '../../system/prometheus-format.ts';
 import { eventOf } from '../../messages/legacy.ts';
 
 /** The bounds of the histogram, in seconds. */

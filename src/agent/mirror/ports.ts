@@ -24,8 +24,14 @@ import type {
   NewEvent,
 } from '../../contract/agent.ts';
 import { whyNotListening } from '../network/late-addresses.ts';
-import { distantOf, isDistant, type Places, placesOf, serversOf } from './endpoints.ts';
-import { replicationPort } from '../configuration/module-numbers.ts';
+import {
+  distantOf,
+  isDistant,
+  type Places,
+  placesOf,
+  serversOf,
+} from '../policy/mirror-endpoints.ts';
+import { replicationPort } from '../state/module-numbers.ts';
 import type { EngineAccess, EngineAnswer, EngineValues } from './engine/process.ts';
 import type { Movers } from '../provider/open.ts';
 import { within } from '../../system/time-limit.ts';

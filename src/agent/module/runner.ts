@@ -32,11 +32,11 @@ import { groupsOf } from '../farm/filter-rules.ts';
 import { Handshakes } from '../farm/handshakes.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
-import { type Intake, neededAddrsOf } from '../offers/rule.ts';
+import { type Intake, neededAddrsOf } from '../policy/offers.ts';
 import type { ModulePorts } from './ports.ts';
 import { movesClients, settingsOf, stopNeededFor } from './settings.ts';
 import { StateWaiter } from '../state-waiter.ts';
-import { ordersBeforeRestart } from '../upgrade/restart-record.ts';
+import { ordersBeforeRestart } from '../state/restart-note.ts';
 import type { RecordFile } from '../state/module-record.ts';
 import {
   farmToAdopt,

@@ -17,11 +17,11 @@ import { bucketOfHost, type Filter, type OpenFilterOptions } from '../../native/
 import { pinLeases } from '../../native/guest-guard.ts';
 import type { Link, LinkAddress } from '../../native/link.ts';
 import { type DeviceUpkeep, FarmDevice } from './device.ts';
-import { Links } from './interfaces.ts';
+import { Links } from '../../machine/interfaces.ts';
 import { lansOf, type PeerTable } from '../peers/peers.ts';
 import { Settling } from './link-settling.ts';
-import { suspectMs } from '../configuration/deadlines.ts';
-import { Tunnel } from '../tunnel/tunnel.ts';
+import { suspectMs } from '../policy/deadlines.ts';
+import { Tunnel } from './tunnel.ts';
 
 /** For this long after a boot, any missing address may still appear. */
 const bootMs = 120_000;

@@ -4,11 +4,11 @@ import type { FileRule, UsedFile } from '../../contract/observation.ts';
 import type { RiskFinding } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
 import { quoted } from '../../system/shell-word.ts';
-import { listedUnits } from '../app/listed-units.ts';
-import { reportedMax } from '../inspection/links.ts';
-import { isWithin } from '../inspection/places.ts';
-import { belongsToServer } from './rules.ts';
-import type { Entry, Usage } from './usage.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
+import { reportedMax } from '../../machine/inspection/links.ts';
+import { isWithin } from '../../machine/places.ts';
+import { belongsToServer } from '../../machine/observation/rules.ts';
+import type { Entry, Usage } from '../../machine/observation/usage.ts';
 
 /** The list has this order. */
 const rules: Readonly<Record<FileRule, readonly [UsedFile['treatment'], string]>> = {

@@ -6,7 +6,7 @@ import { moduleDirs } from '../../module/name.ts';
 import { type Hook, Observer } from '../../native/observer.ts';
 import { within } from '../../system/time-limit.ts';
 import { readUnits } from '../../system/units.ts';
-import { listedUnits } from '../app/listed-units.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
 import type { NodeContext } from '../node-parts.ts';
 
 export type RecorderPorts = Pick<NodeContext, 'paths' | 'modules'>;

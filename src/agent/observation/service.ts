@@ -11,9 +11,15 @@ import { packageRoot } from '../../system/version.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { doubtAbout, listOf } from './findings.ts';
-import { keptEqualBy, merged, nothingLearned, type Settings, sizeOf } from './learned.ts';
+import {
+  keptEqualBy,
+  merged,
+  nothingLearned,
+  type Settings,
+  sizeOf,
+} from '../../machine/observation/learned.ts';
 import { isObserved, Recorder, type RecorderPorts } from './recorder.ts';
-import type { Usage, UsageOrder } from './usage.ts';
+import type { Usage, UsageOrder } from '../../machine/observation/usage.ts';
 
 export interface ObservationPorts
   extends RecorderPorts,

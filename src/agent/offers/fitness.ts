@@ -8,7 +8,7 @@ import type { Risk, RiskFinding } from '../../contract/protection.ts';
 import { FloatFarm } from '../float/runner.ts';
 import type { Hosted } from '../hosted-module.ts';
 import { inspectEveryMs } from '../protection/inspector.ts';
-import { needsHealthPort } from './rule.ts';
+import { needsHealthPort } from '../policy/offers.ts';
 
 export interface FitnessPorts {
   readonly node: string;

@@ -20,7 +20,7 @@ import {
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Hosted } from '../hosted-module.ts';
 import type { Fails, OfferFitness } from './fitness.ts';
-import { needsHealthPort } from './rule.ts';
+import { needsHealthPort } from '../policy/offers.ts';
 
 type Module = Pick<Hosted, 'config' | 'stopped' | 'intake'>;
 

@@ -12,7 +12,7 @@ import { type CodedReason, reason } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { serves } from '../protection/condition.ts';
+import { serves } from '../policy/condition.ts';
 import { AddressWatch } from './address-watch.ts';
 import { type DoubtPorts, MoveDoubts } from './move-doubts.ts';
 import type { ProbeNetwork } from './network.ts';

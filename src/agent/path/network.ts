@@ -9,7 +9,7 @@ import { isEphemeral, listeningSockets } from '../../system/sockets.ts';
 import { isMovedByScript } from '../network/arrival.ts';
 import type { ServedVip } from '../network/served-vips.ts';
 import type { NodeContext } from '../node-parts.ts';
-import { runningServices } from '../watch/discovery.ts';
+import { runningServices } from '../../machine/discovery.ts';
 import { askDatagram } from './datagrams.ts';
 import { anyDevice, Lookout } from './lookout.ts';
 import { blind, Probe } from './observer.ts';

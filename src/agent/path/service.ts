@@ -9,7 +9,7 @@ import type { PathEvidence } from '../../core/path/types.ts';
 import type { Evidence } from '../../core/protection/types.ts';
 import { stackOf } from '../../errors.ts';
 import { eventOf } from '../../messages/legacy.ts';
-import { unordered } from '../history/order-context.ts';
+import { unordered } from '../journal/order-context.ts';
 import type { NodeContext } from '../node-parts.ts';
 import { ModuleWatch, type ModuleWatchPorts } from './module-watch.ts';
 import { type NetworkPorts, ProbeNetwork } from './network.ts';

@@ -4,7 +4,7 @@ import type { Service, ServicePort, Socket } from '../../core/checks/services.ts
 import { fullUnitName } from '../../core/checks/unit-properties.ts';
 import { pingPort } from '../../core/path/types.ts';
 import { isEphemeral } from '../../system/sockets.ts';
-import { listedUnits } from '../app/listed-units.ts';
+import { listedUnits } from '../../checkers/listed-units.ts';
 import type { ProbeRequest } from './orders.ts';
 
 export interface Target {

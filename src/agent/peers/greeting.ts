@@ -5,7 +5,7 @@ import type { HoldfastError } from '../../errors.ts';
 import type { Beat } from '../../native/beat.ts';
 import { agree, firstOnly, tooFarApart, type Versions } from '../../system/protocol-versions.ts';
 import { version } from '../../system/version.ts';
-import type { ModuleNumbers } from '../configuration/module-numbers.ts';
+import type { ModuleNumbers } from '../state/module-numbers.ts';
 import { macSchema } from '../state/runtime.ts';
 
 /** The versions of the calls between agents that this agent speaks (docs/internals/formats.md). */

@@ -12,7 +12,7 @@ import { version } from '../../system/version.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { PeerStatus } from '../../contract/agent.ts';
 import { callVersionOf, type Hello, whyApart } from './greeting.ts';
-import { type ModuleNumbers, portsDiffer } from '../configuration/module-numbers.ts';
+import { type ModuleNumbers, portsDiffer } from '../state/module-numbers.ts';
 import type { MacFile, NodeMacs } from '../state/runtime.ts';
 
 /** What a peer's heartbeats announce about a module. */

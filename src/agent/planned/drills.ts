@@ -8,15 +8,15 @@ import { HoldfastError, messageOf } from '../../errors.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 import { asReason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
-import type { Entry } from '../configuration/active-config.ts';
+import type { Entry } from '../installed/active-config.ts';
 import { followerObstacle } from '../dependencies/plan.ts';
 import type { Proofs } from '../drill/proofs.ts';
 import type { RehearsalOptions } from '../drill/rehearsal.ts';
 import { checkIdle, conflicts, type OperationHandle, operationsOf } from '../operation-table.ts';
-import { swapBlocker } from '../protection/swap.ts';
+import { swapBlocker } from '../policy/swap.ts';
 import { askOthers, modulePath } from '../upgrade/moves.ts';
 import { asServers, type Copies, isDue, isStandby, livePlan, standbyOf } from './drill-plan.ts';
-import { DrillReports, explained } from './drill-reports.ts';
+import { DrillReports, explained } from '../drill/drill-reports.ts';
 import { LiveDrill } from './live-drill.ts';
 import { checkNoUpgrade, inspectAgain, ownStatus, type PlannedPorts } from './ports.ts';
 

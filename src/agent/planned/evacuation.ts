@@ -8,7 +8,7 @@ import type { EvacuationCommands, EvacuationPlan } from '../../contract/planned-
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { checkIdle, type OperationHandle } from '../operation-table.ts';
-import { isPlannedSwap } from '../protection/swap.ts';
+import { isPlannedSwap } from '../policy/swap.ts';
 import { drainFarms, handOver, lookMs, otherServers, runAsBefore } from '../upgrade/moves.ts';
 import { type Restart, restartOf, type Server } from '../upgrade/restart-plan.ts';
 import { lackOf, type Ran, ranOf } from '../upgrade/restart-record.ts';

@@ -20,7 +20,7 @@ import { type Reason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
 import { runsUnits } from '../drill/settings.ts';
 import { noticeMsOf } from '../farm/notice.ts';
-import { orderer, unordered } from '../history/order-context.ts';
+import { orderer, unordered } from '../journal/order-context.ts';
 import { hasNotStarted } from '../hosted-module.ts';
 import { type Ran, ranSchema } from '../state/former-run.ts';
 import { Kept } from '../state/runtime.ts';

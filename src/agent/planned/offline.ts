@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
-import { primaryUnits } from '../app/listed-units.ts';
+import { primaryUnits } from '../../checkers/listed-units.ts';
 import { lookMs, otherServers, takeOverMs } from '../upgrade/moves.ts';
 import { isPrimary, type Server } from '../upgrade/restart-plan.ts';
 import type { PlannedPorts } from './ports.ts';

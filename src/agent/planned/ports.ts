@@ -4,7 +4,7 @@ import type { Activity } from '../../contract/planned-work.ts';
 import type { Protection } from '../../contract/protection.ts';
 import { isAway, type UpgradeStatus } from '../../contract/upgrade.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { ModuleTable } from '../module-table.ts';
+import type { ModuleTable } from '../installed/module-table.ts';
 import { askOthers, type MovePorts } from '../upgrade/moves.ts';
 
 export interface PlannedPorts extends MovePorts {

@@ -4,7 +4,7 @@ import { holdMs, type LastingRisk, lastingRisks } from '../../core/protection/al
 import { downCode } from '../../core/protection/risks.ts';
 import type { Judgement } from '../../core/protection/types.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import { explained } from './wording.ts';
 
 export interface RiskAlertPorts {

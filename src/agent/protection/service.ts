@@ -24,12 +24,12 @@ import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
 import { within } from '../../system/time-limit.ts';
 import type { Proofs } from '../drill/proofs.ts';
-import { unordered } from '../history/order-context.ts';
+import { unordered } from '../journal/order-context.ts';
 import type { PathProbes } from '../path/service.ts';
-import { byRecency } from '../planned/drill-reports.ts';
+import { byRecency } from '../drill/drill-reports.ts';
 import { Acceptances } from './acceptances.ts';
 import { RiskAlert, type RiskAlertPorts } from './alert.ts';
-import { conditionOf } from './condition.ts';
+import { conditionOf } from '../policy/condition.ts';
 import {
   basisOf,
   inspectionLimitMs,
@@ -38,7 +38,7 @@ import {
   outdatedMs,
 } from './inspector.ts';
 import { type Report, type ReportPorts, Reports } from './reports.ts';
-import { isPlannedSwap, swapRefusal } from './swap.ts';
+import { isPlannedSwap, swapRefusal } from '../policy/swap.ts';
 import { explained } from './wording.ts';
 
 export interface ProtectionPorts extends InspectorPorts, RiskAlertPorts {

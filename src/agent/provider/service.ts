@@ -1,20 +1,37 @@
 /** Chooses the mover of each module on this server, and has it validated for the verdict. */
 import { arrivesBy } from '../../config/arrival.ts';
 import { virtualAddrsOf } from '../../config/conflicts.ts';
-import type { ModuleConfig } from '../../config/model.ts';
+import type { ClusterConfig, ModuleConfig } from '../../config/model.ts';
 import { providedAddrsOf } from '../../config/provider.ts';
+import type { EventRecord } from '../../contract/agent.ts';
 import type { RiskFinding } from '../../contract/protection.ts';
 import { Accounts } from '../../provider/accounts.ts';
 import { checkProviderSecret, providerNames } from '../../provider/credentials.ts';
 import type { Mover, Target } from '../../provider/mover.ts';
-import type { NodeContext } from '../node-parts.ts';
+import type { Paths } from '../../system/paths.ts';
+import type { Hosted } from '../hosted-module.ts';
+import type { Journal } from '../journal/journal.ts';
+import type { Fabric } from '../network/fabric.ts';
 import type { Movers } from './open.ts';
 import { needScript, type ScriptMoment, scriptMover } from './script.ts';
 import { Validation } from './validation.ts';
 
-type Needed = 'paths' | 'node' | 'me' | 'cluster' | 'fabric' | 'journal' | 'record' | 'secretOf';
-
-export interface ProviderPorts extends Pick<NodeContext, Needed | 'module' | 'modules'> {
+export interface ProviderPorts {
+  readonly paths: Paths;
+  readonly node: string;
+  readonly me: number;
+  readonly cluster: () => ClusterConfig;
+  readonly fabric: Fabric;
+  readonly journal: Pick<Journal, 'onEvent'>;
+  readonly record: (
+    module: string | null,
+    kind: EventRecord['kind'],
+    text: string,
+    data?: EventRecord['data'],
+  ) => void;
+  readonly secretOf: (name: string) => string | null;
+  readonly module: (name: string) => Hosted | null;
+  readonly modules: () => Iterable<readonly [string, Hosted]>;
   /** Has a module inspected again soon. */
   readonly makeDue: (module: string) => void;
 }

@@ -16,7 +16,7 @@ export interface ModuleRecord {
   /** True if an administrator has started the module and not stopped it since. */
   readonly wanted: boolean;
   /**
-   * The number from 1 that was chosen at installation (agent/configuration/module-numbers.ts), or 0 if there is none
+   * The number from 1 that was chosen at installation (agent/state/module-numbers.ts), or 0 if there is none
    * yet. Ports are derived from it.
    */
   readonly number: number;

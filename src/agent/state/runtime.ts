@@ -12,13 +12,15 @@ import { type Ladder, noLadder } from '../../core/recovery/ladder.ts';
 import type { After, ModulePhase } from '../../core/module/machine.ts';
 import { decodeJson, encodeJson, snapshotSchema } from '../../system/codec.ts';
 import type { Alert } from '../../contract/agent.ts';
-import type { Orders } from '../farm/runner.ts';
 import { messageOf } from '../../errors.ts';
 import type { Why } from '../../messages/reason.ts';
 import { sentenceOf } from '../../messages/wording.ts';
 
 /** Six bytes as hex in lower case. */
 export const macSchema = z.string().regex(/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/);
+
+/** What operators have ordered for a farm on this server. It applies until they stop the module. */
+export type Orders = Pick<Snapshot, 'draining' | 'powers'>;
 
 export interface ModuleRuntime {
   readonly phase: ModulePhase;

@@ -2,7 +2,7 @@
 import type { ModuleConfig } from '../../config/model.ts';
 import type { PortVerdict } from '../../core/network/switch-port.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { WatchedDevice } from '../network/interfaces.ts';
+import type { WatchedDevice } from '../../machine/interfaces.ts';
 
 export interface PortFault {
   readonly device: string;

@@ -14,7 +14,7 @@ import type { Logger } from '../../system/logger.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import type { Fabric } from '../network/fabric.ts';
-import type { WatchedDevice } from '../network/interfaces.ts';
+import type { WatchedDevice } from '../../machine/interfaces.ts';
 import type { PeerTable } from '../peers/peers.ts';
 import { Kept } from '../state/runtime.ts';
 import { portError, type PortFault, type WatchPorts } from './faults.ts';

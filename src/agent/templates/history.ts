@@ -6,7 +6,7 @@ import * as z from 'zod';
 import { folderEntries } from '../../module/package.ts';
 import { templateFolder, templateNames } from '../../module/templates.ts';
 import { packageRoot } from '../../system/version.ts';
-import { moduleXml } from '../watch/service-module.ts';
+import { moduleXml } from './service-module.ts';
 import type { StoreKind } from '../../system/store.ts';
 import { distance } from './merge.ts';
 

@@ -5,7 +5,7 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { isIPv4 } from 'node:net';
 import { probeDatagram, type TunnelPath } from '../../native/tunnel.ts';
-import type { Tunnel } from './tunnel.ts';
+import type { Tunnel } from '../network/tunnel.ts';
 
 export const roundMs = 250;
 /** A path that works is probed in one of this many rounds, and any other in each. */

@@ -5,7 +5,7 @@ import { type Reason, reason } from '../../messages/reason.ts';
 import { overheadTo, type TunnelPath } from '../../native/tunnel.ts';
 import type { Alerts } from '../alerts/active-alerts.ts';
 import { type PathState, type ProbedTunnel, roundMs, TunnelProbes } from './probes.ts';
-import type { Tunnel } from './tunnel.ts';
+import type { Tunnel } from '../network/tunnel.ts';
 
 export interface TunnelWatchPorts {
   readonly tunnel: ProbedTunnel & Pick<Tunnel, 'failure'>;

@@ -1,5 +1,5 @@
 /** Decides what the restart of a server takes and what it would cost, and in which order servers restart. It is pure. */
-import { swapBlocker } from '../protection/swap.ts';
+import { swapBlocker } from '../policy/swap.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { isReason, type Why } from '../../messages/reason.ts';
 import { reasonsOf } from '../../messages/legacy.ts';

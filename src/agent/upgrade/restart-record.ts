@@ -1,31 +1,12 @@
-/**
- * What ran on this server when its planned restart began, for the agent that has to start it again. It is kept in
- * /run: after a reboot, the usual rules apply.
- */
-import * as z from 'zod';
+/** Describes how a module runs before it is stopped as planned, and tells whether it has come back. */
 import type { ModuleStatus } from '../../contract/agent.ts';
-import type { Orders } from '../farm/runner.ts';
-import { type Ran, ranSchema } from '../state/former-run.ts';
-import { Kept, RuntimeFile } from '../state/runtime.ts';
-import { noteFile } from './lock.ts';
+import type { Ran } from '../state/former-run.ts';
+import { RuntimeFile } from '../state/runtime.ts';
 import { isPrimary } from './restart-plan.ts';
 
-const noteSchema = z.object({
-  /** The holdfastd that is to be replaced. */
-  daemon: z.int(),
-  /** When the note was written last, in CLOCK_BOOTTIME. */
-  atMs: z.number(),
-  modules: z.array(ranSchema),
-});
-
 export type { Ran };
-export type Note = z.infer<typeof noteSchema>;
-
-export class NoteFile extends Kept<Note> {
-  constructor(run: string) {
-    super(noteFile(run), noteSchema);
-  }
-}
+/** @deprecated Use agent/state/restart-note. */
+export { type Note, NoteFile, ordersBeforeRestart } from '../state/restart-note.ts';
 
 /** Describes a module that is running. */
 export function ranOf(module: ModuleStatus, node: string, run: string): Ran {
@@ -40,11 +21,6 @@ export function ranOf(module: ModuleStatus, node: string, run: string): Ran {
     isHome: isPrimary(module) && pair?.defaultPrim === node,
     orders: orders === null ? null : { draining: orders.draining, powers: [...orders.powers] },
   };
-}
-
-/** Returns what operators had ordered for a farm before the restart, so that a drained server gets no client. */
-export function ordersBeforeRestart(run: string, module: string): Orders | null {
-  return new NoteFile(run).read()?.modules.find(({ name }) => name === module)?.orders ?? null;
 }
 
 /** Returns why a module is not back yet, or null if it is. */

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { EventRecord, ModuleStatus } from '../../contract/agent.ts';
 import { hasNotStarted } from '../hosted-module.ts';
-import { unordered } from '../history/order-context.ts';
+import { unordered } from '../journal/order-context.ts';
 import {
   isAway,
   type UpgradeCommands,
@@ -14,7 +14,7 @@ import {
   type UpgradeStep,
 } from '../../contract/upgrade.ts';
 import { checkIdle, type OperationHandle, type OperationTable } from '../operation-table.ts';
-import { isLeadTaken } from './lock.ts';
+import { isLeadTaken } from '../state/upgrade-lock.ts';
 import {
   askOthers,
   drainFarms,
@@ -24,7 +24,8 @@ import {
   otherServers,
   runAsBefore,
 } from './moves.ts';
-import { lackOf, type Note, NoteFile, type Ran, ranOf } from './restart-record.ts';
+import { type Note, NoteFile } from '../state/restart-note.ts';
+import { lackOf, type Ran, ranOf } from './restart-record.ts';
 import {
   isOffered,
   type Restart,

@@ -10,7 +10,7 @@ import { loadBound } from '../../native/bound.ts';
 import { builtFile, loadAddon } from '../../native/load.ts';
 import type { Paths } from '../../system/paths.ts';
 import { MemoryFile, pairKind } from '../mirror/automatic/state.ts';
-import { clusterInForce } from '../configuration/cluster-file.ts';
+import { clusterInForce } from '../state/cluster-file.ts';
 import { mirrorKind, MirrorRuntimeFile } from '../mirror/state.ts';
 import { recordKind } from '../state/module-record.ts';
 import { RuntimeFile } from '../state/runtime.ts';

@@ -1,8 +1,8 @@
 /** Connects the planned restart with the other parts of the agent. */
 import type { Paths } from '../../system/paths.ts';
-import type { Journal } from '../history/journal.ts';
+import type { Journal } from '../journal/journal.ts';
 import type { AlertCommands } from '../../contract/alert-delivery.ts';
-import type { ReleaseWatch } from './running-release.ts';
+import type { ReleaseWatch } from '../../machine/running-release.ts';
 import type { UpgradeCommands } from '../../contract/upgrade.ts';
 import { silenceRestart } from './alert-silence.ts';
 import { PlannedRestart, type RestartPorts } from './restart.ts';

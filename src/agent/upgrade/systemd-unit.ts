@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { execute } from '../../system/spawn.ts';
 import { readProperty } from '../../system/units.ts';
-import { daemonPid } from './running-release.ts';
+import { daemonPid } from '../../machine/running-release.ts';
 
 const unit = 'holdfast.service';
 const answerMs = 30_000;

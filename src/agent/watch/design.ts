@@ -6,7 +6,7 @@ import { presetOf, readPresets } from '../../presets/catalogue.ts';
 import { presetFiles, templateWith } from '../../presets/module-files.ts';
 import { userconfig } from '../templates/history.ts';
 import { choosePortChecks, type PortWishes } from './port-checks.ts';
-import { type HealthCheck, moduleXml } from './service-module.ts';
+import { type HealthCheck, moduleXml } from '../templates/service-module.ts';
 
 /** Throws HF-CLI-034, -035. */
 export async function designWatch(

@@ -13,7 +13,7 @@ import type { RunningService } from '../../contract/agent.ts';
 import { presetOf, readPresets } from '../../presets/catalogue.ts';
 import type { Request } from '../../presets/preset.ts';
 import { isEphemeral } from '../../system/sockets.ts';
-import type { PortCheck } from './service-module.ts';
+import type { PortCheck } from '../templates/service-module.ts';
 
 export interface PortWishes {
   /** Only these ports; null means all. */

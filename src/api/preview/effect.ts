@@ -1,5 +1,5 @@
 /** What an order would do. The decision depends only on the states of the servers, and a table of tests covers it. */
-import { swapBlocker } from '../../agent/protection/swap.ts';
+import { swapBlocker } from '../../agent/policy/swap.ts';
 import type { Preview } from '../../contract/answers/operation.ts';
 import { mirrorEffect } from './mirror.ts';
 import { refusalOf } from './refusal.ts';

@@ -1,5 +1,5 @@
 /** Collects what is known about a module on all servers, and judges an order with it. */
-import { swapBlocker } from '../../agent/protection/swap.ts';
+import { swapBlocker } from '../../agent/policy/swap.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { Agent } from '../../contract/agent.ts';
 import type { Preview } from '../../contract/answers/operation.ts';

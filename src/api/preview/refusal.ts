@@ -1,5 +1,5 @@
 /** Predicts with which error a server would refuse an order, as far as the known states allow it. */
-import { swapRefusal } from '../../agent/protection/swap.ts';
+import { swapRefusal } from '../../agent/policy/swap.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { AutomaticStatus } from '../../contract/agent.ts';
 import { mirrorVerbs, type PreviewVerb, type Situation } from './situation.ts';

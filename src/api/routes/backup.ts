@@ -1,7 +1,7 @@
 /** Routes for the backups of a mirror's data. */
 import * as z from 'zod';
-import { BackupStep } from '../../agent/backup/ports.ts';
-import type { Backups } from '../../agent/backup/service.ts';
+import { BackupStep } from '../../operations/backup/ports.ts';
+import type { Backups } from '../../operations/backup/service.ts';
 import { secretChars } from '../../alerts/limits.ts';
 import { HoldfastError } from '../../errors.ts';
 import { Empty, json, name, of, type Route, route, type RouteContext } from '../route.ts';

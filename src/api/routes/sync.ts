@@ -1,9 +1,9 @@
 /** Routes that make the other servers of a module equal. Both are for administrators alone. */
 import * as z from 'zod';
-import { inOrderOf } from '../../agent/history/order-context.ts';
+import { inOrderOf } from '../../agent/journal/order-context.ts';
 import { HoldfastError } from '../../errors.ts';
-import type { SyncService } from '../../sync/service.ts';
-import { SyncStep } from '../../sync/steps.ts';
+import type { SyncService } from '../../operations/sync/service.ts';
+import { SyncStep } from '../../operations/sync/steps.ts';
 import { json, maxArchiveBytes, name, of, type Route, route, type RouteContext } from '../route.ts';
 import { checked } from '../validation.ts';
 

@@ -5,7 +5,7 @@ import { orderFor } from '../../cluster/modules/archive-deployment.ts';
 import { throwErrors } from '../../cluster/modules/deploy-request.ts';
 import { withoutDeployer } from '../../cluster/modules/start-modes.ts';
 import { designWatch } from '../../agent/watch/design.ts';
-import { checkText, moduleName } from '../../agent/watch/service-module.ts';
+import { checkText, moduleName } from '../../agent/templates/service-module.ts';
 import type { WatchedService } from '../../contract/answers/watched.ts';
 import { json, type Route, route, type RouteContext } from '../route.ts';
 

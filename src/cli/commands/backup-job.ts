@@ -95,7 +95,7 @@ function passwordCommand(backup: Command, run: Run): void {
     .option('-m, --module <module>', 'the same as the argument');
   act(run, command, async ({ json, module }: CommonOptions, given = module) => {
     const { io } = run;
-    const { storedPassword } = await import('../../agent/backup/local.ts');
+    const { storedPassword } = await import('../../agent/state/backup-repository.ts');
     const password =
       given !== undefined && /[/:]/.test(given)
         ? await storedPassword(io.paths, given)

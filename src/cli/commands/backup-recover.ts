@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { Started } from '../../agent/backup/start.ts';
+import type { Started } from '../../operations/backup/start.ts';
 import { zonedTime } from '../../backup/human-time.ts';
 import { atOption, chooseBackup } from '../../backup/moment.ts';
 import { bytesText, duration } from '../../config/values.ts';
@@ -117,7 +117,7 @@ function openCommand(command: Command, run: Run): void {
     .option('--scratch <directory>', 'extract the backup there instead of in /var/lib/holdfast');
   const action = async (options: StartOptions, module = ''): Promise<void> => {
     const { io } = run;
-    const { withStartedBackup } = await import('../../agent/backup/start.ts');
+    const { withStartedBackup } = await import('../../operations/backup/start.ts');
     const from = await open(io, module, options);
     const line = progressLine(io);
     let hasCommand = false;

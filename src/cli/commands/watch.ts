@@ -8,7 +8,7 @@ import { type GreetingProtocol, greetingPorts } from '../../config/model.ts';
 import { nameOf, type ServicePort } from '../../core/checks/services.ts';
 import { HoldfastError } from '../../errors.ts';
 import type { ModuleStatus, RunningService } from '../../contract/agent.ts';
-import { runningServices, withModules } from '../../agent/watch/discovery.ts';
+import { runningServices, withModules } from '../../machine/discovery.ts';
 import { checkModuleName } from '../../module/name.ts';
 import { listModules } from '../../module/package.ts';
 import { chooseService } from '../../agent/watch/choose-service.ts';
@@ -17,7 +17,7 @@ import { moduleLine, table } from '../format.ts';
 import { designWatch } from '../../agent/watch/design.ts';
 import { lackOfRight } from '../rights.ts';
 import { act, type CommonOptions, printJson, type Run, withJson, withModule } from '../run.ts';
-import { checkText, type HealthCheck, moduleName } from '../../agent/watch/service-module.ts';
+import { checkText, type HealthCheck, moduleName } from '../../agent/templates/service-module.ts';
 import { prepareServer } from '../single-server.ts';
 
 interface WatchOptions extends CommonOptions {

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { parseClusterConfig } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
-import { StoppedByOrder } from '../../agent/state/stopped-modules.ts';
+import { StoppedByOrder } from '../../agent/installed/stopped-modules.ts';
 import { installPackage, listModules } from '../../module/package.ts';
 import type { Paths } from '../../system/paths.ts';
 import type { AgentClient, ClusterStatus } from '../../client/client.ts';

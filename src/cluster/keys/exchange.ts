@@ -3,8 +3,8 @@
  * rounds, so nothing depends on the one with the key of the cluster CA.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { unordered } from '../../agent/history/order-context.ts';
-import { removedAlert } from '../../agent/peers/admission.ts';
+import { unordered } from '../../agent/journal/order-context.ts';
+import { removedAlert } from '../../agent/membership/admission.ts';
 import { tellMembers } from '../../arbiter/witness-keys.ts';
 import type { WitnessOptions } from '../../arbiter/witness.ts';
 import type { AgentClient } from '../../client/client.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { parseClusterConfig, readConfigText } from '../../config/cluster.ts';
 import { withName } from '../../config/moved.ts';
-import { storeCluster } from '../../agent/configuration/cluster-file.ts';
+import { storeCluster } from '../../agent/state/cluster-file.ts';
 import { DurableFile, type StoreKind } from '../../system/store.ts';
 import { listModules, readUserconfig } from '../../module/package.ts';
 import type { Paths } from '../../system/paths.ts';

@@ -6,7 +6,7 @@ import { withIdsOf } from '../../config/ids.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { withoutNode } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
-import { removedAlert } from '../../agent/peers/admission.ts';
+import { removedAlert } from '../../agent/membership/admission.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { Removal } from '../../contract/answers/servers.ts';
 import { onEach } from '../modules/cluster-modules.ts';

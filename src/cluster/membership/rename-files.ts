@@ -9,7 +9,7 @@ import * as z from 'zod';
 import { parseClusterConfig, readConfigText } from '../../config/cluster.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { renamedCluster, renamedModule } from '../../config/renamed.ts';
-import { storeCluster } from '../../agent/configuration/cluster-file.ts';
+import { storeCluster } from '../../agent/state/cluster-file.ts';
 import { AlertSettings } from '../../agent/alerts/settings.ts';
 import { RecordFile } from '../../agent/state/module-record.ts';
 import { moduleDirs } from '../../module/name.ts';

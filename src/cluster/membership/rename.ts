@@ -13,7 +13,7 @@ import type { ClusterConfig } from '../../config/model.ts';
 import { parseModuleConfig } from '../../config/module.ts';
 import { renamedCluster, renamedModule } from '../../config/renamed.ts';
 import { HoldfastError } from '../../errors.ts';
-import { storeCluster } from '../../agent/configuration/cluster-file.ts';
+import { storeCluster } from '../../agent/state/cluster-file.ts';
 import { moduleDirs } from '../../module/name.ts';
 import type { RenameView, Renaming } from '../../contract/answers/servers.ts';
 import type { AgentClient } from '../../client/client.ts';

@@ -1,6 +1,6 @@
 /** Runs the deployments of this agent, and undoes those that a crash or a silent server has left. */
-import type { Journal } from '../../agent/history/journal.ts';
-import { orderer } from '../../agent/history/order-context.ts';
+import type { Journal } from '../../agent/journal/journal.ts';
+import { orderer } from '../../agent/journal/order-context.ts';
 import { connectAgent } from '../../client/client.ts';
 import type { Agent } from '../../contract/agent.ts';
 import type { Deployed, DeployOrder } from '../../contract/deployment.ts';

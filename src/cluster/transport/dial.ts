@@ -13,7 +13,7 @@ import {
 } from 'node:tls';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
-import { orderer } from '../../agent/history/order-context.ts';
+import { orderer } from '../../agent/journal/order-context.ts';
 import { type AgentClient, connectAgent } from '../../client/client.ts';
 import { certifiedKey, UnlistedKey } from '../../system/member-list.ts';
 import type { NodeKeys, Standing } from '../certificates/pki.ts';

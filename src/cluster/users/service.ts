@@ -4,7 +4,7 @@ import { alertId } from '../../messages/alert-ids.ts';
 import { consoleOf } from '../../config/console.ts';
 import type { ClusterConfig } from '../../config/model.ts';
 import { HoldfastError } from '../../errors.ts';
-import { removedAlert } from '../../agent/peers/admission.ts';
+import { removedAlert } from '../../agent/membership/admission.ts';
 import type { Alerts } from '../../agent/alerts/active-alerts.ts';
 import { ConsoleProcess } from '../../agent/console-process.ts';
 import { consoleAccount } from '../../system/accounts.ts';

@@ -5,7 +5,7 @@
  */
 
 export interface MirrorTiming {
-  /** Silence on all networks after which a peer is suspect. src/agent/mirror/automatic/peer-heartbeats.ts measures it. */
+  /** Silence on all networks after which a peer is suspect. src/agent/peers/peer-heartbeats.ts measures it. */
   readonly suspectMs: number;
   /** How long a secondary waits before it claims, so that the primary wins if only the connection is cut. */
   readonly headStartMs: number;

@@ -1,6 +1,6 @@
 /** Has each server try an imported module, and reports the results at the lines of keepalived.conf. */
-import { findKeepalivedUse, keepalivedUseText } from '../../agent/float/keepalived-use.ts';
-import { readScriptSources } from '../../agent/float/script-sources.ts';
+import { findKeepalivedUse, keepalivedUseText } from '../../machine/scripts/keepalived-use.ts';
+import { readScriptSources } from '../../machine/scripts/script-sources.ts';
 import type { AgentClient } from '../../client/client.ts';
 import { messageOf } from '../../errors.ts';
 import { type Finding, taskAt } from './ledger.ts';

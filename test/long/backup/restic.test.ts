@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, before, beforeEach, describe, test, type TestContext } from 'node:test';
-import { findContents } from '../../../src/agent/backup/contents.ts';
+import { findContents } from '../../../src/backup/contents.ts';
 import { repositoryOf } from '../../../src/backup/repository.ts';
 import { askRestic, idOf, removeStaleLocks, runRestic } from '../../../src/backup/restic.ts';
 import { resticRestore } from '../../../src/backup/restore-repository.ts';

@@ -149,13 +149,13 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'an inspection passes on a password',
-    edit: ['dist/src/agent/inspection/script.js', 'secretName.test(name)', 'false'],
+    edit: ['dist/src/machine/inspection/script.js', 'secretName.test(name)', 'false'],
     test: ['unit/agent/inspection/inspection', 'a password that a script prints'],
     seen: /hunter2/,
   },
   {
     name: 'an inspection blocks a swap because a script was killed',
-    edit: ['dist/src/agent/inspection/script.js', 'risks.includes(line.text)', 'false'],
+    edit: ['dist/src/machine/inspection/script.js', 'risks.includes(line.text)', 'false'],
     test: ['unit/agent/inspection/inspection', 'a script that is killed'],
     seen: /"blocksSwap":true/,
   },
@@ -281,7 +281,7 @@ const bugs: readonly PlantedBug[] = [
   {
     name: 'only the first unit in SERVICES is watched',
     edit: [
-      'dist/src/agent/app/listed-units.js',
+      'dist/src/checkers/listed-units.js',
       'of listedUnits(config)',
       'of [listedUnits(config)[0]]',
     ],

@@ -4,7 +4,7 @@ import { skip } from '../../support/lab/support.ts';
 import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
 const steps = 'dist/src/backup/restore.js';
-const gate = 'dist/src/agent/backup/restore-gate.js';
+const gate = 'dist/src/agent/mirror/restore-gate.js';
 const unit = 'unit/backup/restore';
 const lab = 'long/lab/backup-restore';
 

@@ -4,7 +4,7 @@ import { assertFound, type PlantedBug } from '../../support/planted.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 
 const program = 'native/observer/observer.bpf.c';
-const usage = 'dist/src/agent/observation/usage.js';
+const usage = 'dist/src/machine/observation/usage.js';
 
 const bugs: readonly PlantedBug[] = [
   {
@@ -23,7 +23,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "a server's identity is kept equal",
-    edit: ['dist/src/agent/observation/rules.js', 'identity.test(path)', 'false'],
+    edit: ['dist/src/machine/observation/rules.js', 'identity.test(path)', 'false'],
     test: ['system/agent/usage', 'identity is never kept equal'],
     seen: /\/etc\/shadow/,
   },

@@ -38,7 +38,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'the agent offers a primary before its application answers',
-    edit: ['dist/src/agent/offers/rule.js', 'phase === ', 'phase >= '],
+    edit: ['dist/src/agent/policy/offers.js', 'phase === ', 'phase >= '],
     test: ['unit/agent/offers', 'a primary takes clients'],
     seen: /too early/,
   },

@@ -75,7 +75,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "a job's edit on the secondary is overwritten",
-    edit: [chunkOf('agent/jobs/cron-jobs'), 'edited.includes(path) && !force', 'false'],
+    edit: [chunkOf('machine/jobs/cron-jobs'), 'edited.includes(path) && !force', 'false'],
     test: ['long/lab/protect-jobs', 'jobs run on the primary only'],
     seen: /an edit must not be overwritten/,
   },

@@ -38,7 +38,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "a user's file names jobs for root",
-    edit: ['dist/src/agent/jobs/cron-files.js', 'namesUsers &&', 'false &&'],
+    edit: ['dist/src/machine/jobs/cron-files.js', 'namesUsers &&', 'false &&'],
     test: [tests, 'a system crontab'],
     seen: /owned/,
   },

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { lacksForSystemd } from '../../support/lab/systemd-host.ts';
 import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
-const file = (name: string): string => `dist/src/agent/sync/${name}.js`;
+const file = (name: string): string => `dist/src/sync/${name}.js`;
 
 const bugs: readonly PlantedBug[] = [
   {

@@ -4,7 +4,7 @@ import { skip } from '../../support/lab/support.ts';
 import { assertFound, inPrograms, type PlantedBug } from '../../support/planted.ts';
 
 const program = 'native/filter/tunnel.bpf.c';
-const keeper = 'dist/src/agent/tunnel/tunnel.js';
+const keeper = 'dist/src/agent/network/tunnel.js';
 const admission = {
   rebuilds: 'tunnel.bpf.o',
   test: ['system/native/tunnel', 'only members'],

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
-import { Journal, type JournalOptions } from '../../../src/agent/history/journal.ts';
+import { Journal, type JournalOptions } from '../../../src/agent/journal/journal.ts';
 import { NotifierCommands } from '../../../src/agent/alerts/commands.ts';
 import { Notifier, type NotifierPorts } from '../../../src/agent/alerts/notifier.ts';
 import { changeEntry } from '../../../src/agent/alerts/records.ts';

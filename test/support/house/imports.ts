@@ -4,8 +4,9 @@ import { type Finding, numbered, type Source } from './source.ts';
 
 const leafs = ['errors', 'messages', 'system'];
 const engines = ['native', 'config', 'contract', ...leafs];
-const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns', 'provider', 'backup'];
-const belowAgent = ['core', ...engines, ...workers];
+const workers = ['arbiter', 'module', 'presets', 'checkers', 'alerts', 'dns', 'provider'];
+const belowMachine = ['core', 'module', 'checkers', ...engines];
+const belowAgent = ['core', 'machine', 'sync', 'backup', ...engines, ...workers];
 const belowApi = ['cluster', 'client', 'agent', ...belowAgent];
 
 /**
@@ -29,7 +30,9 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   alerts: ['config', 'contract', ...leafs],
   dns: ['config', ...leafs],
   provider: ['config', ...leafs],
-  backup: ['module', ...engines],
+  machine: belowMachine,
+  sync: ['machine', 'module', ...engines],
+  backup: ['sync', 'machine', 'module', ...engines],
   client: ['config', 'contract', ...leafs],
   agent: belowAgent,
   cluster: belowApi,
@@ -37,17 +40,72 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   trace: belowApi,
   guest: belowApi,
   protect: ['doctor', 'guest', ...belowApi],
-  sync: ['protect', ...belowApi],
-  api: ['doctor', 'guest', 'trace', 'protect', 'sync', ...belowApi],
+  operations: ['protect', ...belowApi],
+  api: ['doctor', 'guest', 'trace', 'protect', 'operations', ...belowApi],
   console: ['api', 'cluster', 'client', 'contract', ...leafs],
   lab: ['api', ...belowApi],
   library: ['lab', 'client', ...engines],
   float: belowApi,
-  cli: ['float', 'protect', 'doctor', 'trace', 'lab', 'api', ...belowApi],
+  cli: ['float', 'operations', 'protect', 'doctor', 'trace', 'lab', 'api', ...belowApi],
   demo: ['sim', 'lab', 'api', ...belowApi],
   web: ['api', 'agent', 'client', 'config', 'contract', 'core', 'errors', 'messages'],
   compat: ['cli', 'float', 'protect', 'doctor', 'sim', 'lab', 'api', ...belowApi],
 };
+
+/**
+ * The layers of src/agent from the bottom to the top, each with its folders and top-level files.
+ * These may import from their own layer and from lower ones, but never in a cycle.
+ */
+const agentLayers = Object.entries({
+  base: [
+    'journal',
+    'alerts',
+    'state',
+    'policy',
+    'templates',
+    'operation-table',
+    'state-waiter',
+    'lock',
+  ],
+  network: ['peers', 'network', 'connections', 'switch-port', 'tunnel'],
+  modules: [
+    'farm',
+    'app',
+    'hosted-module',
+    'installed',
+    'provider',
+    'mirror',
+    'float',
+    'light',
+    'module',
+  ],
+  server: [
+    'heartbeats',
+    'membership',
+    'upkeep',
+    'node-parts',
+    'evacuation',
+    'reboot',
+    'pending-starts',
+    'lifecycle',
+  ],
+  services: [
+    'dependencies',
+    'observation',
+    'path',
+    'route',
+    'inspection',
+    'drill',
+    'protection',
+    'offers',
+    'history',
+    'metrics',
+    'observers',
+    'watch',
+    'console-process',
+  ],
+  control: ['configuration', 'check-ports', 'runners', 'node', 'upgrade', 'planned'],
+});
 
 /**
  * Names that would make a state machine of core impure, because they depend on time, chance or the
@@ -63,6 +121,13 @@ function partOf(path: string): string {
   const [first = ''] = path.replace(/^src\//, '').split('/');
   return first === 'errors.ts' ? 'errors' : first;
 }
+
+/** Returns the folder or top-level file of src/agent to which a path belongs, if there is one. */
+const agentFolderOf = (path: string): string | undefined => /^src\/agent\/([^/.]+)/.exec(path)?.[1];
+
+/** Returns the position of its layer, or -1 if it has none. */
+const layerOf = (folder: string): number =>
+  agentLayers.findIndex(([, folders]) => folders.includes(folder));
 
 /** Returns all imports of a source file with their lines, including type-only and dynamic ones. */
 export function importsOf(source: Source): { readonly line: number; readonly target: string }[] {
@@ -105,8 +170,40 @@ function problemOf(path: string, own: string, target: string): string | null {
   const other = partOf(resolved);
   if (directions[other] === undefined) return `nobody imports the program ${resolved}`;
   if (other === 'compat' && own !== other) return `only former paths lead to ${resolved}`;
+  if (own === 'agent' && other === own) return problemInAgent(path, resolved);
   if (allowed === undefined || other === own || allowed.includes(other)) return null;
   return `${own} must not import ${other} (${target})`;
+}
+
+function problemInAgent(path: string, target: string): string | null {
+  const [own = '', other = ''] = [path, target].map(agentFolderOf);
+  const unknown = [own, other].find((folder) => layerOf(folder) < 0);
+  if (unknown !== undefined) return `agent/${unknown} is in none of the agent's layers`;
+  if (layerOf(other) <= layerOf(own)) return null;
+  const [lower, higher] = [own, other].map((folder) => agentLayers[layerOf(folder)]?.[0]);
+  return `agent/${own} (${lower}) must not import agent/${other} (${higher})`;
+}
+
+/** Returns the imports that lead from a folder of the agent back to it, through whichever files. */
+export function agentCycles(files: readonly Source[]): Finding[] {
+  const edges = files.flatMap((source) =>
+    importsOf(source).flatMap(({ line, target }) => {
+      const resolved = target.startsWith('.') ? posix.join(posix.dirname(source.path), target) : '';
+      const [from, to] = [source.path, resolved].map(agentFolderOf);
+      return from && to && from !== to ? { from, to, place: `${source.path}:${line}` } : [];
+    }),
+  );
+  const graph = new Map<string, string[]>();
+  for (const { from, to } of edges) graph.set(from, [...(graph.get(from) ?? []), to]);
+  return edges
+    .filter(({ from, to }) => leadsTo(graph, to, from))
+    .map(({ from, to, place }) => `${place}: agent/${to} leads back to agent/${from}`);
+}
+
+function leadsTo(graph: ReadonlyMap<string, readonly string[]>, from: string, to: string): boolean {
+  const reached = new Set([from]);
+  for (const name of reached) for (const target of graph.get(name) ?? []) reached.add(target);
+  return reached.has(to);
 }
 
 /**
@@ -158,14 +255,11 @@ export function cyclesAcrossFolders(files: readonly Source[]): Finding[] {
   const targetsOf = (source: Source): string[] =>
     importsOf(source).map(({ target }) => posix.join(posix.dirname(source.path), target));
   const graph = new Map(files.map((source) => [source.path, targetsOf(source)]));
-  const leadsTo = (from: string, to: string): boolean => {
-    const reached = new Set([from]);
-    for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
-    return reached.has(to);
-  };
   return [...graph].flatMap(([path, targets]) =>
     targets
-      .filter((target) => posix.dirname(target) !== posix.dirname(path) && leadsTo(target, path))
+      .filter(
+        (target) => posix.dirname(target) !== posix.dirname(path) && leadsTo(graph, target, path),
+      )
       .map((target) => `${path}: its import of ${target} leads back to it`),
   );
 }

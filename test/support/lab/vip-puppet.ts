@@ -8,7 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';
 import { Fabric, moduleKey } from '../../../src/agent/network/fabric.ts';
-import { gatewayOf } from '../../../src/agent/network/gateway-table.ts';
+import { gatewayOf } from '../../../src/machine/gateway-table.ts';
 import { clearAddresses, MirrorVip, type VipOrder } from '../../../src/agent/mirror/vip/primary.ts';
 import type { PeerTable } from '../../../src/agent/peers/peers.ts';
 import { type BeatLease, moduleFlag, openBeat } from '../../../src/native/beat.ts';

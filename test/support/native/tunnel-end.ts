@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { FarmDevice, ownedBy } from '../../../src/agent/network/device.ts';
-import { Tunnel } from '../../../src/agent/tunnel/tunnel.ts';
+import { Tunnel } from '../../../src/agent/network/tunnel.ts';
 import type { ClusterConfig } from '../../../src/config/model.ts';
 import { bucketCount, loadFilterAddon, openFilter } from '../../../src/native/filter.ts';
 import { openLink } from '../../../src/native/link.ts';

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { readMounts } from '../../../src/agent/inspection/places.ts';
-import { listOwnedFiles } from '../../../src/agent/sync/owned-files.ts';
+import { readMounts } from '../../../src/machine/places.ts';
+import { listOwnedFiles } from '../../../src/sync/owned-files.ts';
 import { skip } from '../../support/lab/support.ts';
 
 test('nested subvolumes count, but no snapshot, container or replica', { skip }, async (t) => {

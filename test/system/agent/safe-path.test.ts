@@ -5,8 +5,8 @@ import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { lookAtDirectories } from '../../../src/agent/configuration/directories.ts';
-import { textOf } from '../../../src/agent/inspection/places.ts';
+import { lookAtDirectories } from '../../../src/machine/directories.ts';
+import { textOf } from '../../../src/machine/places.ts';
 import { listQuarantine } from '../../../src/agent/mirror/quarantine/quarantine.ts';
 import { carryOutStep } from '../../../src/backup/restore-files.ts';
 import { readNote, writeNote } from '../../../src/backup/restore-note.ts';
@@ -111,7 +111,7 @@ describe("root in an account's tree", { skip, timeout: 60_000 }, () => {
 
   inTree('a system crontab that the account can write has no jobs', (_, asUser, asRoot) => {
     asUser(`echo '@daily root true' >jobs`);
-    const module = import.meta.resolve('../../../src/agent/jobs/cron-files.js');
+    const module = import.meta.resolve('../../../src/machine/jobs/cron-files.js');
     const code = `import("${module}").then(async (cron) => {
       for (const [path, { jobs }] of await cron.readCrontabs()) if (jobs[0]) console.log(path) })`;
     const found = asRoot(`mkdir cron; cp data/jobs cron/good; cp -p data/jobs cron/owned

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { describe, test, type TestContext } from 'node:test';
-import { nothingLearned } from '../../../src/agent/observation/learned.ts';
-import { Packages } from '../../../src/agent/observation/packages.ts';
-import { usageOf } from '../../../src/agent/observation/usage.ts';
+import { nothingLearned } from '../../../src/machine/observation/learned.ts';
+import { Packages } from '../../../src/machine/observation/packages.ts';
+import { usageOf } from '../../../src/machine/observation/usage.ts';
 import { packagedConfiguration } from '../../../src/protect/belongings.ts';
 import { lacksForLab } from '../../support/privileges.ts';
 

@@ -1,7 +1,7 @@
 /** Tests which programs and settings are found in the text of a job. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { inputsOf } from '../../../src/agent/jobs/inputs.ts';
+import { inputsOf } from '../../../src/machine/jobs/inputs.ts';
 
 const callsSort = (command: string): boolean =>
   inputsOf([command], []).some((path) => path.endsWith('/sort'));

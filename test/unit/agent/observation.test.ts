@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { doubtAbout, findingsOf } from '../../../src/agent/observation/findings.ts';
-import { nothingLearned } from '../../../src/agent/observation/learned.ts';
+import { nothingLearned } from '../../../src/machine/observation/learned.ts';
 import { Observation, type ObservationPorts } from '../../../src/agent/observation/service.ts';
 import type { ModuleConfig } from '../../../src/config/model.ts';
 import type { ReportingServer } from '../../../src/core/protection/types.ts';

@@ -10,7 +10,7 @@ import { makeCa } from '../../../src/cluster/certificates/pki.ts';
 import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
 import { CertificateWatch, urgency } from '../../../src/agent/alerts/certificate-expiry.ts';
 import type { EventRecord } from '../../../src/contract/agent.ts';
-import { MetricsPage } from '../../../src/agent/metrics/prometheus-format.ts';
+import { MetricsPage } from '../../../src/system/prometheus-format.ts';
 import { SecondLag } from '../../../src/agent/mirror/engine/secondary-lag.ts';
 import { TakeoverMetrics } from '../../../src/agent/metrics/takeover-metrics.ts';
 import { replicaStatus } from '../../support/cli/fake.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspectHealthPort } from '../../../src/agent/inspection/health-port.ts';
-import { primaryTakesClients } from '../../../src/agent/offers/rule.ts';
+import { primaryTakesClients } from '../../../src/agent/policy/offers.ts';
 import { Offers } from '../../../src/agent/offers/service.ts';
 import { conflictsBetween } from '../../../src/config/conflicts.ts';
 import { parseClusterConfig, parseModuleConfig } from '../../../src/config/index.ts';

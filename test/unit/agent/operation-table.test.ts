@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { inOrderOf } from '../../../src/agent/history/order-context.ts';
+import { inOrderOf } from '../../../src/agent/journal/order-context.ts';
 import { checkIdle, OperationTable } from '../../../src/agent/operation-table.ts';
 import { busyWith, neededBy } from '../../../src/agent/upgrade/replacement-readiness.ts';
 import { nodeText } from '../../../src/cli/status-text.ts';

@@ -7,7 +7,7 @@ import { constants } from 'node:os';
 import { test, type TestContext } from 'node:test';
 import { parseClusterConfig } from '../../../src/config/cluster.ts';
 import type { Hosted } from '../../../src/agent/hosted-module.ts';
-import type { Entry } from '../../../src/agent/configuration/active-config.ts';
+import type { Entry } from '../../../src/agent/installed/active-config.ts';
 import { Starts, type StartsPorts } from '../../../src/agent/pending-starts.ts';
 import type { LinkAddress } from '../../../src/native/link.ts';
 import { config } from '../../support/config/fixtures.ts';

@@ -1,7 +1,7 @@
 /** Tests when the latest backup is rehearsed, and when that raises an alert. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isProofDue, proofTrouble, replaces } from '../../../src/agent/backup/proof-schedule.ts';
+import { isProofDue, proofTrouble, replaces } from '../../../src/backup/proof-schedule.ts';
 import type { BackupProof, BackupStatus } from '../../../src/contract/backup.ts';
 import { empty, minutesAgo, troubled, working } from '../../support/backup/sample.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { orderToFollow, restoringServer } from '../../../src/agent/backup/restore-roles.ts';
+import { orderToFollow, restoringServer } from '../../../src/operations/backup/restore-roles.ts';
 import type { ModuleStatus } from '../../../src/contract/agent.ts';
 
 function server(node: string, phase: string, epoch = 1, inSync = ['s1', 's2']) {

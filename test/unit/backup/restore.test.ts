@@ -4,7 +4,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { RestoreGate } from '../../../src/agent/backup/restore-gate.ts';
+import { RestoreGate } from '../../../src/agent/mirror/restore-gate.ts';
 import { carryOutStep, skippedBy } from '../../../src/backup/restore-files.ts';
 import { restoreNoteName } from '../../../src/backup/restore-note.ts';
 import type { ModuleConfig } from '../../../src/config/model.ts';

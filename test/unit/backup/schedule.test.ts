@@ -8,14 +8,14 @@ import {
   newRecord,
   withFacts,
   withRejected,
-} from '../../../src/agent/backup/record.ts';
+} from '../../../src/backup/record.ts';
 import {
   intervalAfter,
   isDue,
   isOverdue,
   mayStillRun,
   retentionFailure,
-} from '../../../src/agent/backup/schedule.ts';
+} from '../../../src/backup/schedule.ts';
 import type { Backup } from '../../../src/contract/backup.ts';
 
 const hourMs = 3_600_000;

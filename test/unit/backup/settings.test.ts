@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { attributesFor, withBackup, withoutLogin } from '../../../src/agent/backup/settings.ts';
+import { attributesFor, withBackup, withoutLogin } from '../../../src/backup/settings.ts';
 import { withPlainCredentials } from '../../../src/backup/credentials-file.ts';
 import { credentialsIn, repositoryOf } from '../../../src/backup/repository.ts';
 import { parseKeep, parseRepository } from '../../../src/config/backup-values.ts';

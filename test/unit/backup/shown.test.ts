@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { writeBackup } from '../../../src/agent/metrics/backup-metrics.ts';
-import { MetricsPage } from '../../../src/agent/metrics/prometheus-format.ts';
+import { MetricsPage } from '../../../src/system/prometheus-format.ts';
 import { moduleText, nodeText } from '../../../src/cli/status-text.ts';
 import type { BackupStatus } from '../../../src/contract/backup.ts';
 import { backupFacts, backupWorkText } from '../../../src/contract/backup-facts.ts';

@@ -5,9 +5,13 @@ import { createServer as createTcp, type AddressInfo, type Server } from 'node:n
 import { test, type TestContext } from 'node:test';
 import { chooseService } from '../../../src/agent/watch/choose-service.ts';
 import { choosePortChecks } from '../../../src/agent/watch/port-checks.ts';
-import { moduleName, moduleXml, type PortCheck } from '../../../src/agent/watch/service-module.ts';
+import {
+  moduleName,
+  moduleXml,
+  type PortCheck,
+} from '../../../src/agent/templates/service-module.ts';
 import type { RunningService } from '../../../src/contract/agent.ts';
-import { withModules } from '../../../src/agent/watch/discovery.ts';
+import { withModules } from '../../../src/machine/discovery.ts';
 import { configOf } from '../../support/module/host.ts';
 import { cli, FakeNode, moduleStatus } from '../../support/cli/fake.ts';
 

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { parseClusterConfig, readClusterConfig } from '../../../src/config/index.ts';
 import { decodeText } from '../../../src/config/text.ts';
-import { loadCluster } from '../../../src/agent/configuration/cluster-file.ts';
+import { loadCluster } from '../../../src/agent/state/cluster-file.ts';
 import { readUserconfig } from '../../../src/module/package.ts';
 import { handMade, temporaryPaths } from '../../support/module/helpers.ts';
 import {

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import {
+  agentCycles,
   circles,
   cyclesAcrossFolders,
   directions,
@@ -57,14 +58,21 @@ describe('import directions', () => {
     );
   });
 
+  test('agent: no cycle joins its folders, types included', () => none(agentCycles(product)));
+
   test('a command does not wait for the XML library, which takes longer to load than all the rest', () => {
     assert.ok(loadedBy('src/agent.ts', product).has('libxml2-wasm'));
     assert.ok(!loadedBy('src/cli/main.ts', product).has('libxml2-wasm'));
   });
 
   test('the tasks that a server repeats at rest do not load the XML library', () => {
-    const tasks = ['inspection/files', 'observation/usage', 'drill/data-use', 'sync/tasks'];
-    const files = ['src/subprocess-main.ts', ...tasks.map((task) => `src/agent/${task}.ts`)];
+    const tasks = [
+      'machine/inspection/files',
+      'machine/observation/usage',
+      'machine/data-use',
+      'sync/tasks',
+    ];
+    const files = ['src/subprocess-main.ts', ...tasks.map((task) => `src/${task}.ts`)];
     none(files.filter((file) => loadedBy(file, product).has('libxml2-wasm')));
   });
 
@@ -78,7 +86,7 @@ describe('import directions', () => {
 
   test('agent: only spawn.ts starts programs, because others would not expect an exception', () => {
     const agent =
-      /^src\/(agent\.ts|(agent|api|arbiter|checkers|client|cluster|module|native|system)\/)/;
+      /^src\/(agent\.ts|(agent|api|arbiter|backup|checkers|client|cluster|machine|module|native|operations|sync|system)\/)/;
     const direct = /^import (?!type )[^;]*'node:child_process';$/m;
     none(
       product

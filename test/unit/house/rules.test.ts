@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
+  agentCycles,
   circles,
   cyclesAcrossFolders,
   impurities,
@@ -29,6 +30,14 @@ describe('wrongImports', () => {
     ['src/native/beat.ts', "const { x } = await import('../agent/x.ts');"],
     ['src/agent/agent.ts', "import { serve } from '../api/server.ts';"],
     ['src/agent/agent.ts', "export * from '../cli/io.ts';"],
+    ['src/agent/state/runtime.ts', "import type { Farm } from '../farm/runner.ts';"],
+    ['src/agent/mirror/vip/primary.ts', "const { x } = await import('../../node.ts');"],
+    ['src/agent/hosted-module.ts', "import { x } from './protection/service.ts';"],
+    ['src/agent/node.ts', "import { x } from './unlisted/x.ts';"],
+    ['src/agent/unlisted/x.ts', "import { x } from '../state/runtime.ts';"],
+    ['src/agent/node.ts', "import { x } from '../operations/backup/service.ts';"],
+    ['src/machine/places.ts', "import type { Hosted } from '../agent/hosted-module.ts';"],
+    ['src/sync/tree.ts', "import type { Hosted } from '../agent/hosted-module.ts';"],
     ['src/api/server.ts', "import { main } from '../cli/program.ts';"],
     ['src/api/server.ts', "import { up } from '../lab/lab.ts';"],
     ['src/errors/agent.ts', "import { paths } from '../system/paths.ts';"],
@@ -49,6 +58,8 @@ describe('wrongImports', () => {
     ['src/core/farm.ts', "// import { x } from '../agent/x.ts'\n/* from 'node:fs' */"],
     ['src/sim/run.ts', "import { step } from '../core/farm.ts';"],
     ['src/agent/agent.ts', "import { step } from '../core/farm.ts';\nimport * as z from 'zod';"],
+    ['src/agent/farm/runner.ts', "import { Kept } from '../state/runtime.ts';"],
+    ['src/agent/float/runner.ts', "import { Farm } from '../farm/runner.ts';"],
     ['src/errors.ts', "import { agentErrors } from './errors/agent.ts';"],
     ['src/cli/program.ts', "const { labCommands } = await import('../lab/cli.ts');"],
     ['src/agent.ts', "import { serve } from './api/server.ts';"],
@@ -83,6 +94,17 @@ describe('circles', () => {
     const back = file('src/api/routes/b.ts', "import type { A } from '../a.ts';");
     assert.equal(cyclesAcrossFolders([there, back]).length, 2);
     assert.deepEqual(cyclesAcrossFolders([there, ...ring]), []);
+  });
+
+  test("a cycle of the agent's folders is found although no file leads back to itself", () => {
+    const there = file('src/agent/float/runner.ts', "import { Farm } from '../farm/runner.ts';");
+    const back = file('src/agent/farm/notice.ts', "import type { A } from '../float/tracks.ts';");
+    const above = file('src/agent/runners.ts', "import { a } from './float/runner.ts';");
+    assert.deepEqual(agentCycles([there, back, above]), [
+      'src/agent/float/runner.ts:1: agent/farm leads back to agent/float',
+      'src/agent/farm/notice.ts:1: agent/float leads back to agent/farm',
+    ]);
+    assert.deepEqual(agentCycles([there, above]), []);
   });
 });
 

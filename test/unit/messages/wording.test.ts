@@ -6,7 +6,7 @@ import { Alerts } from '../../../src/agent/alerts/active-alerts.ts';
 import { Noteworthy } from '../../../src/agent/alerts/derived-alerts.ts';
 import { FarmNews } from '../../../src/agent/farm/view-events.ts';
 import { withoutConfig } from '../../../src/agent/hosted-module.ts';
-import { MetricsPage } from '../../../src/agent/metrics/prometheus-format.ts';
+import { MetricsPage } from '../../../src/system/prometheus-format.ts';
 import { TakeoverMetrics } from '../../../src/agent/metrics/takeover-metrics.ts';
 import {
   say,

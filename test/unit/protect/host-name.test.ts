@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { namedAfter } from '../../../src/agent/inspection/host-name.ts';
+import { namedAfter } from '../../../src/machine/inspection/host-name.ts';
 import { builtFile } from '../../../src/native/load.ts';
 import { nameVariables } from '../../../src/protect/host-name.ts';
 

@@ -1,7 +1,7 @@
 /** Tests which UDP services are tried, and what counts as evidence for them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missingRules } from '../../../src/agent/firewall/check.ts';
+import { missingRules } from '../../../src/agent/network/firewall-check.ts';
 import { udpPortsAt } from '../../../src/agent/path/datagrams.ts';
 import { servedPorts } from '../../../src/protect/ports.ts';
 

@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
-import { type Account, planAccounts } from '../../../src/agent/sync/accounts.ts';
+import { type Account, planAccounts } from '../../../src/sync/accounts.ts';
 import {
   agreements,
   type Baseline,
   type Choices,
   compare,
   type Side,
-} from '../../../src/agent/sync/compare.ts';
-import { sha256 } from '../../../src/agent/sync/entry.ts';
-import { NameExchange } from '../../../src/agent/sync/mentions.ts';
+} from '../../../src/sync/compare.ts';
+import { sha256 } from '../../../src/sync/entry.ts';
+import { NameExchange } from '../../../src/sync/mentions.ts';
 import { valueText } from '../../../src/core/protection/traits.ts';
-import { tidied } from '../../../src/sync/service.ts';
+import { tidied } from '../../../src/operations/sync/service.ts';
 
 class Server {
   readonly names;

@@ -4,11 +4,11 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { AccountDatabase } from '../../../src/agent/sync/accounts.ts';
-import { contentsIn } from '../../../src/agent/sync/candidate.ts';
-import { compare } from '../../../src/agent/sync/compare.ts';
-import { SyncStore } from '../../../src/agent/sync/store.ts';
-import { describe, Tree } from '../../../src/agent/sync/tree.ts';
+import { AccountDatabase } from '../../../src/sync/accounts.ts';
+import { contentsIn } from '../../../src/sync/candidate.ts';
+import { compare } from '../../../src/sync/compare.ts';
+import { SyncStore } from '../../../src/sync/store.ts';
+import { describe, Tree } from '../../../src/sync/tree.ts';
 
 const primary = `mkdir -p conf/new archive; echo 2 >conf/main; echo key >archive/2; : >conf/new/empty
   chmod 600 archive/2; chmod 750 conf; ln -s ../archive/2 conf/live`;

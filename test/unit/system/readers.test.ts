@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { test } from 'node:test';
-import { withModules } from '../../../src/agent/watch/discovery.ts';
+import { withModules } from '../../../src/machine/discovery.ts';
 import type { ModuleConfig } from '../../../src/config/model.ts';
 import { hasConnections, listeningSockets, socketInodes } from '../../../src/system/sockets.ts';
 import { readUnits } from '../../../src/system/units.ts';

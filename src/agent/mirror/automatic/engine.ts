@@ -18,7 +18,7 @@ import { MirrorEngine } from '../engine/engine.ts';
 import { hasFiles } from '../reserved-names.ts';
 import type { MirrorPorts, OpenWay } from '../ports.ts';
 import type { MirrorRecord, MirrorRole } from '../state.ts';
-import { MirrorUnits } from '../../app/secondary-units.ts';
+import { MirrorUnits } from '../secondary-units.ts';
 import { reason, type Why } from '../../../messages/reason.ts';
 import { sentenceOf } from '../../../messages/wording.ts';
 import { reasonOfError } from '../../../messages/explain.ts';

@@ -12,7 +12,7 @@ import {
   spaceLink,
 } from '../../../core/mirror/messages.ts';
 import type { AutomaticPorts, MirrorAddress } from './ports.ts';
-import { linkless } from '../../network/interfaces.ts';
+import { linkless } from '../../../machine/interfaces.ts';
 import type { PortWatch } from '../../switch-port/faults.ts';
 
 export interface LinkWatchPorts

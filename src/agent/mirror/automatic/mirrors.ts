@@ -5,18 +5,21 @@ import { hasArbiter } from '../../../config/index.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../config/model.ts';
 import { shortestSuspectMs } from '../../../config/silence.ts';
 import type { MirrorEffect } from '../../../core/mirror/machine.ts';
+import type { Message } from '../../../core/mirror/types.ts';
 import { moduleDirs } from '../../../module/name.ts';
 import { type Beat, type BeatModule, moduleFlag } from '../../../native/beat.ts';
 import { ConnectionLists, type ListPorts } from '../../connections/lists.ts';
 import { MirrorClients } from '../../connections/tickle.ts';
 import { DistantVip } from '../vip/distant.ts';
-import type { Exchange } from '../../peers/exchange.ts';
+import type { PeerNews } from '../../peers/peer-heartbeats.ts';
+import type { SwitchPorts } from '../../switch-port/service.ts';
 import { type Fabric, moduleKey } from '../../network/fabric.ts';
-import { gatewayOf } from '../../network/gateway-table.ts';
-import { placesOf } from '../endpoints.ts';
+import { gatewayOf } from '../../../machine/gateway-table.ts';
+import { placesOf } from '../../policy/mirror-endpoints.ts';
 import type { MirrorPorts, MirrorPortsOptions } from '../ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
 import { clearAddresses, MirrorVip, type MirrorVipPorts } from '../vip/primary.ts';
+import type { RegisterCalls } from './register-calls.ts';
 import { AutomaticMirror } from './runner.ts';
 import { untilConfirmed } from './arbiter-query.ts';
 import type { CheckPorts } from '../../app/checks.ts';
@@ -25,6 +28,16 @@ import { AutomaticRecord, MemoryFile } from './state.ts';
 import type { RecordFile } from '../../state/module-record.ts';
 
 type Announce = Extract<MirrorEffect, { kind: 'announce' }>;
+
+/** What the mirrors need of the exchange with the other agents. */
+export interface MirrorExchange {
+  readonly registers: RegisterCalls;
+  readonly switchPorts?: SwitchPorts;
+  sendPair(to: number, module: string, message: Message): void;
+  peerNews(node: number): PeerNews | null;
+  isSilent(node: number, forMs: number): boolean;
+  leaseHeld(module: string): boolean;
+}
 
 export interface AutomaticMirrorsOptions
   extends Pick<
@@ -37,11 +50,7 @@ export interface AutomaticMirrorsOptions
   readonly beat: Beat;
   readonly channel: ListPorts['channel'];
   readonly fabric: Fabric;
-  readonly exchange: Pick<
-    Exchange,
-    'sendPair' | 'peerNews' | 'isSilent' | 'leaseHeld' | 'registers'
-  > &
-    Partial<Pick<Exchange, 'switchPorts'>>;
+  readonly exchange: MirrorExchange;
 }
 
 /** An arbiter that takes longer counts as not answering, and is asked again. */

@@ -9,11 +9,11 @@ import {
   mirrorTiming,
 } from '../../../core/mirror/machine.ts';
 import type { AutomaticStatus } from '../../../contract/agent.ts';
-import type { WatchedDevice } from '../../network/interfaces.ts';
+import type { WatchedDevice } from '../../../machine/interfaces.ts';
 import { fixedOf, type MirrorPorts } from '../ports.ts';
 import type { MonitorPorts } from '../../app/supervisor.ts';
 import type { WatchPorts } from '../../switch-port/faults.ts';
-import type { PeerNews } from './peer-heartbeats.ts';
+import type { PeerNews } from '../../peers/peer-heartbeats.ts';
 import type { StartTimes } from './start-limit.ts';
 
 type Of<K extends MirrorEffect['kind']> = Extract<MirrorEffect, { kind: K }>;

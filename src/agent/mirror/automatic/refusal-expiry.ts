@@ -1,5 +1,5 @@
 /** Takes orders that were refused a while ago out of the reasons for a module's state. */
-import type { Journal } from '../../history/journal.ts';
+import type { Journal } from '../../journal/journal.ts';
 import { isRefusedOrder, type Why } from '../../../messages/reason.ts';
 import { sentenceOf } from '../../../messages/wording.ts';
 

@@ -30,8 +30,8 @@ import type {
 import type { Handover } from '../engine/backlog-wait.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, type Hosted } from '../../hosted-module.ts';
-import { PrimaryMark } from '../../jobs/guard.ts';
-import { type Intake, primaryTakesClients } from '../../offers/rule.ts';
+import { PrimaryMark } from '../../../machine/jobs/guard.ts';
+import { type Intake, primaryTakesClients } from '../../policy/offers.ts';
 import type { MirrorRecord } from '../state.ts';
 import { askRegister, probeRegister, type Question } from './arbiter-query.ts';
 import { type AppEvent, Supervisor } from '../../app/supervisor.ts';
@@ -39,7 +39,7 @@ import { AutomaticData } from './directory-check.ts';
 import { AutomaticEngine } from './engine.ts';
 import { LinkWatch } from './link-watch.ts';
 import { automaticLoop } from './loop.ts';
-import { PeerGate, type PeerNews } from './peer-heartbeats.ts';
+import { PeerGate, type PeerNews } from '../../peers/peer-heartbeats.ts';
 import { type AutomaticPorts, coreConfig, type MirrorAddress, stopNeededFor } from './ports.ts';
 import { StateWaiter } from '../../state-waiter.ts';
 import {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { type EngineStatus, engineStatus } from '../../../native/engine-status.ts';
 import type { ClusterConfig, ModuleConfig } from '../../../config/model.ts';
-import type { Places } from '../endpoints.ts';
+import type { Places } from '../../policy/mirror-endpoints.ts';
 import { hostPort, type MirrorPorts } from '../ports.ts';
 import type { EngineAnswer, EngineValues, Replica } from './process.ts';
 import { messageOf } from '../../../errors.ts';

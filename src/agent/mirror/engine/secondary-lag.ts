@@ -4,7 +4,7 @@
  */
 import { engineStatus } from '../../../native/engine-status.ts';
 import type { ModuleStatus, ReplicaStatus } from '../../../contract/agent.ts';
-import type { MetricsPage } from '../../metrics/prometheus-format.ts';
+import type { MetricsPage } from '../../../system/prometheus-format.ts';
 
 interface Behind {
   /** Changes that the secondary did not have when they were seen, oldest first. */

@@ -34,15 +34,15 @@ import type {
 } from '../../../contract/agent.ts';
 import { Followers } from '../hooks/hooks.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../../hosted-module.ts';
-import { type Intake, manualTakesClients } from '../../offers/rule.ts';
+import { type Intake, manualTakesClients } from '../../policy/offers.ts';
 import { MirrorEngine } from '../engine/engine.ts';
-import { isDistant } from '../endpoints.ts';
+import { isDistant } from '../../policy/mirror-endpoints.ts';
 import { engineFigures, fixedOf, type MirrorPorts } from '../ports.ts';
 import { type MirrorRecord, MirrorRuntimeFile } from '../state.ts';
 import { believed } from '../refusals.ts';
 import { type AppEvent, type MonitorPorts, Supervisor } from '../../app/supervisor.ts';
 import { keepForNext } from '../../state/runtime.ts';
-import { MirrorUnits } from '../../app/secondary-units.ts';
+import { MirrorUnits } from '../secondary-units.ts';
 import { scriptFailure, type Why } from '../../../messages/reason.ts';
 import { journalFields, sentenceOf, whyFields } from '../../../messages/wording.ts';
 import { reasonOfError } from '../../../messages/explain.ts';

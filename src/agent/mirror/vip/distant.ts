@@ -10,7 +10,7 @@ import { virtualAddrsOf } from '../../../config/conflicts.ts';
 import type { ModuleConfig } from '../../../config/model.ts';
 import { nearest, type OwnAddress } from '../../../config/reach.ts';
 import { mirrorTiming } from '../../../core/mirror/machine.ts';
-import { neededAddrsOf } from '../../offers/rule.ts';
+import { neededAddrsOf } from '../../policy/offers.ts';
 import type { MirrorPortsOptions } from '../ports.ts';
 import type { MirrorPhase, MirrorRole } from '../state.ts';
 import type { MirrorAddress } from '../automatic/ports.ts';

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { orNull } from '../../../../src/agent/inspection/places.ts';
+import { orNull } from '../../../../src/machine/places.ts';
 import { markers, type Order, type Owned, secret, type Substitute } from './order.ts';
 
 const standIns = '/opt/stand-ins';

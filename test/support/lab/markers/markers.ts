@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { isWithin } from '../../../../src/agent/inspection/places.ts';
+import { isWithin } from '../../../../src/machine/places.ts';
 import { packageRoot } from '../../../../src/system/version.ts';
 import { sharing } from '../../backup/sharing-host.ts';
 import { build, Contract } from '../contract/contract.ts';

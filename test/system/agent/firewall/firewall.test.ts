@@ -12,7 +12,7 @@ import {
   checkFirewall,
   missingRules,
   type Rulesets,
-} from '../../../../src/agent/firewall/check.ts';
+} from '../../../../src/agent/network/firewall-check.ts';
 import { temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';
 

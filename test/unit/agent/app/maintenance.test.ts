@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { maintenanceAt, maintenanceMaxMs } from '../../../../src/core/checks/maintenance.ts';
-import type { Entry } from '../../../../src/agent/configuration/active-config.ts';
+import type { Entry } from '../../../../src/agent/installed/active-config.ts';
 import type { Hosted } from '../../../../src/agent/hosted-module.ts';
-import { MaintenanceOrders } from '../../../../src/agent/app/maintenance.ts';
+import { MaintenanceOrders } from '../../../../src/agent/installed/maintenance.ts';
 import { RecordFile } from '../../../../src/agent/state/module-record.ts';
 import { eventually, temporaryPaths } from '../../../support/module/helpers.ts';
 

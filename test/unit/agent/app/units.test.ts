@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { LastStart } from '../../../../src/checkers/last-start.ts';
 import type { ModuleConfig, ReadyConfig } from '../../../../src/config/model.ts';
 import type { Start } from '../../../../src/core/checks/startup.ts';
-import { careOf, primaryUnits, withListedUnits } from '../../../../src/agent/app/listed-units.ts';
+import { careOf, primaryUnits, withListedUnits } from '../../../../src/checkers/listed-units.ts';
 import { patientGate } from '../../../../src/agent/app/health-gate.ts';
 import { ManualTimers } from '../../../support/checkers/manual-timers.ts';
 

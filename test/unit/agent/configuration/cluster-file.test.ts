@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { loadCluster, storeCluster } from '../../../../src/agent/configuration/cluster-file.ts';
+import { loadCluster, storeCluster } from '../../../../src/agent/state/cluster-file.ts';
 import { packageRoot } from '../../../../src/system/version.ts';
 import { temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';

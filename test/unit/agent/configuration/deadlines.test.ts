@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { parseClusterConfig, parseModuleConfig } from '../../../../src/config/index.ts';
 import { HoldfastError } from '../../../../src/errors.ts';
 import { clusterTimes, retimed } from '../../../../src/agent/farm/timing.ts';
-import { timingChains } from '../../../../src/agent/configuration/deadlines.ts';
+import { timingChains } from '../../../../src/agent/policy/deadlines.ts';
 
 const witness = '<arbiter type="witness" name="w1" addr="10.0.0.9"/>';
 const cluster = (attributes = '', arbiter = witness) => {

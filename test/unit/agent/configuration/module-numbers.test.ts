@@ -4,7 +4,7 @@ import {
   chooseNumber,
   type ModuleNumbers,
   portsDiffer,
-} from '../../../../src/agent/configuration/module-numbers.ts';
+} from '../../../../src/agent/state/module-numbers.ts';
 
 const of = (numbers: Record<string, number>): ModuleNumbers =>
   Object.fromEntries(

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { findKeepalivedUse } from '../../../../src/agent/float/keepalived-use.ts';
-import { readScriptSources } from '../../../../src/agent/float/script-sources.ts';
+import { findKeepalivedUse } from '../../../../src/machine/scripts/keepalived-use.ts';
+import { readScriptSources } from '../../../../src/machine/scripts/script-sources.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'holdfast-scripts-'));
 after(() => rmSync(root, { recursive: true }));

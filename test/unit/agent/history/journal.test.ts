@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { Journal, type JournalOptions } from '../../../../src/agent/history/journal.ts';
+import { Journal, type JournalOptions } from '../../../../src/agent/journal/journal.ts';
 import { hurry } from '../../../../src/system/hurry.ts';
 import { eventually, temporaryPaths } from '../../../support/module/helpers.ts';
 import { lacks } from '../../../support/privileges.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { EventRecord } from '../../../../src/contract/agent.ts';
-import { Journal } from '../../../../src/agent/history/journal.ts';
-import { inOrderOf, orderer, unordered } from '../../../../src/agent/history/order-context.ts';
+import { Journal } from '../../../../src/agent/journal/journal.ts';
+import { inOrderOf, orderer, unordered } from '../../../../src/agent/journal/order-context.ts';
 import { makeRoot } from '../../../support/api/fixture.ts';
 
 const ann = { person: 'ann', from: '192.0.2.7' };

@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { traitsOfPath } from '../../../../src/agent/inspection/checksums.ts';
-import type { Role } from '../../../../src/agent/inspection/files.ts';
-import { findLinks } from '../../../../src/agent/inspection/links.ts';
-import { judgePrerequisites } from '../../../../src/agent/inspection/script.ts';
+import { traitsOfPath } from '../../../../src/machine/inspection/checksums.ts';
+import type { Role } from '../../../../src/machine/inspection/files.ts';
+import { findLinks } from '../../../../src/machine/inspection/links.ts';
+import { judgePrerequisites } from '../../../../src/machine/inspection/script.ts';
 import { readFindings, runPrerequisites } from '../../../../src/module/prerequisites.ts';
 
 /** Makes a folder with these files. A content that begins with an arrow makes a link. */

@@ -1,9 +1,9 @@
 /** Tests how the jobs of a module are guarded and exchanged in the text of a crontab. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Crontab } from '../../../../src/agent/jobs/crontab.ts';
-import { guardOf } from '../../../../src/agent/jobs/guard.ts';
-import { belongs } from '../../../../src/agent/jobs/scope.ts';
+import { Crontab } from '../../../../src/machine/jobs/crontab.ts';
+import { guardOf } from '../../../../src/machine/jobs/guard.ts';
+import { belongs } from '../../../../src/machine/jobs/scope.ts';
 
 const guard = guardOf('shop', false);
 const lists = { users: ['shop'], packages: [], packaged: [], ignored: [] };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nearestDevice } from '../../../../src/agent/network/fabric.ts';
-import { gateway4, gateway6 } from '../../../../src/agent/network/gateway-table.ts';
+import { gateway4, gateway6 } from '../../../../src/machine/gateway-table.ts';
 
 describe('the device of a virtual IP without a name', () => {
   const addresses = [

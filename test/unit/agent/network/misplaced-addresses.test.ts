@@ -6,7 +6,7 @@ import type { ModuleConfig } from '../../../../src/config/model.ts';
 import { parseModuleConfig } from '../../../../src/config/module.ts';
 import type { OwnAddress } from '../../../../src/config/reach.ts';
 import { Alerts } from '../../../../src/agent/alerts/active-alerts.ts';
-import { Strays } from '../../../../src/agent/network/misplaced-addresses.ts';
+import { Strays } from '../../../../src/agent/upkeep/misplaced-addresses.ts';
 import { config } from '../../../support/config/fixtures.ts';
 
 const cluster = config(

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { parseClusterConfig } from '../../../../src/config/cluster.ts';
 import type { DeviceUpkeep } from '../../../../src/agent/network/device.ts';
-import { startUpkeep } from '../../../../src/agent/network/upkeep.ts';
+import { startUpkeep } from '../../../../src/agent/upkeep/upkeep.ts';
 import type { LinkEvent } from '../../../../src/native/link.ts';
 import { config } from '../../../support/config/fixtures.ts';
 import { temporaryPaths } from '../../../support/module/helpers.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isDue, livePlan } from '../../../../src/agent/planned/drill-plan.ts';
-import { DrillReports } from '../../../../src/agent/planned/drill-reports.ts';
+import { DrillReports } from '../../../../src/agent/drill/drill-reports.ts';
 import type { ModuleStatus } from '../../../../src/contract/agent.ts';
 import type { DrillReport } from '../../../../src/contract/protection.ts';
 import { mirrorStatus } from '../../../support/agent/protection-world.ts';

@@ -5,10 +5,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { releaseText } from '../../../../src/cli/release-text.ts';
-import {
-  compareReleases,
-  releaseOfProcess,
-} from '../../../../src/agent/upgrade/running-release.ts';
+import { compareReleases, releaseOfProcess } from '../../../../src/machine/running-release.ts';
 import { packageRoot } from '../../../../src/system/version.ts';
 
 /** Runs a program from a tree with these files. Returns its pid, and a function that builds it again. */

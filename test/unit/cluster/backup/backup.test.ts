@@ -10,7 +10,7 @@ import { clusterKeys, loadCa, loadKeys } from '../../../../src/cluster/certifica
 import { openBackup } from '../../../../src/cluster/backup/format.ts';
 import { recordOf } from '../../../../src/cluster/membership/rename-files.ts';
 import { restoreServer } from '../../../../src/cluster/backup/restore.ts';
-import { StoppedByOrder } from '../../../../src/agent/state/stopped-modules.ts';
+import { StoppedByOrder } from '../../../../src/agent/installed/stopped-modules.ts';
 import { AlertSettings } from '../../../../src/agent/alerts/settings.ts';
 import { readZip, writeZip, type ZipEntry } from '../../../../src/module/zip.ts';
 import type { Paths } from '../../../../src/system/paths.ts';

@@ -6,7 +6,7 @@ import { test, type TestContext } from 'node:test';
 import { followHostName } from '../../../../src/cluster/membership/host-name.ts';
 import { clusterInit } from '../../../../src/cluster/membership/join.ts';
 import { keyFiles, loadKeys } from '../../../../src/cluster/certificates/pki.ts';
-import { loadCluster } from '../../../../src/agent/configuration/cluster-file.ts';
+import { loadCluster } from '../../../../src/agent/state/cluster-file.ts';
 import { handMade, temporaryPaths } from '../../../support/module/helpers.ts';
 
 async function server(t: TestContext, node = 'old') {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { ArbiterAnswer } from '../../../../../src/core/mirror/machine.ts';
 import { untilConfirmed } from '../../../../../src/agent/mirror/automatic/arbiter-query.ts';
-import { PeerGate } from '../../../../../src/agent/mirror/automatic/peer-heartbeats.ts';
+import { PeerGate } from '../../../../../src/agent/peers/peer-heartbeats.ts';
 import { foreign, peerMac, vip4, vip6, World } from '../../../../support/agent/mirror-vip-world.ts';
 
 const leaseMs = 3000;

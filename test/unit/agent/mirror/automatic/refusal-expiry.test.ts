@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Journal } from '../../../../../src/agent/history/journal.ts';
+import { Journal } from '../../../../../src/agent/journal/journal.ts';
 import { withoutOldRefusals } from '../../../../../src/agent/mirror/automatic/refusal-expiry.ts';
 import { reason, type Why } from '../../../../../src/messages/reason.ts';
 import { sentenceOf } from '../../../../../src/messages/wording.ts';

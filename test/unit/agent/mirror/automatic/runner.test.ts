@@ -6,10 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import type { CheckConfig } from '../../../../../src/config/model.ts';
-import {
-  PeerGate,
-  type PeerNews,
-} from '../../../../../src/agent/mirror/automatic/peer-heartbeats.ts';
+import { PeerGate, type PeerNews } from '../../../../../src/agent/peers/peer-heartbeats.ts';
 import { MemoryFile } from '../../../../../src/agent/mirror/automatic/state.ts';
 import { parsePairMessage } from '../../../../../src/agent/mirror/automatic/wire.ts';
 import type { AutomaticMirror } from '../../../../../src/agent/mirror/automatic/runner.ts';
