@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 // TypeScript 7 has no interface for programs, so this uses the earlier version that the generator of schemas brings.
 const ts = createRequire(import.meta.resolve('ts-json-schema-generator'))('typescript');
 
-const agent = fileURLToPath(new URL('../src/agent', import.meta.url));
+const source = fileURLToPath(new URL('../src', import.meta.url));
 
 /** A metric belongs to the last section whose pattern matches its name. */
 const sections = [
@@ -59,8 +59,8 @@ function metricsIn(file, checker) {
 }
 
 export function metricReference(note) {
-  const paths = readdirSync(agent, { recursive: true })
-    .map((path) => join(agent, path))
+  const paths = readdirSync(source, { recursive: true })
+    .map((path) => join(source, path))
     .filter((path) => path.endsWith('.ts') && readFileSync(path, 'utf8').includes('MetricsPage'))
     .toSorted();
   const program = ts.createProgram(paths, { noResolve: true, noLib: true, types: [] });

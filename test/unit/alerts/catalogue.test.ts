@@ -17,7 +17,11 @@ function idsIn(text: string): string[] {
 }
 
 test('the source names kinds, and spells out no id', () => {
-  const raising = sources(['src/agent.ts', 'src/agent', 'src/cluster', 'src/api'], ['.ts']);
+  const parts = ['agent.ts', 'agent', 'operations', 'machine', 'backup', 'cluster', 'api'];
+  const raising = sources(
+    parts.map((part) => `src/${part}`),
+    ['.ts'],
+  );
   assert.deepEqual(
     raising.flatMap(({ path, text }) => idsIn(text).map((id) => `${path}: ${id}`)),
     [],
