@@ -1,5 +1,5 @@
 /**
- * Warns about a firewall that keeps strays from the kernel (firewall.ts). After a server has died, its clients
+ * Warns about a firewall that keeps strays from the kernel (machine/firewall). After a server has died, its clients
  * would then hang instead of reconnecting at once. The alert shows the rule that lets the packets in.
  */
 import { isIPv4 } from 'node:net';

@@ -1,6 +1,6 @@
 /**
  * Takes the order to restore a mirror, in whatever state that is. Only one server holds the order at
- * a time. It brings its mirror to the gate (restore-gate.ts), or passes the order on to the primary.
+ * a time. It brings its mirror to the gate (agent/mirror/restore-gate.ts), or passes the order on to the primary.
  */
 import { replicatedDirsOf } from '../../config/conflicts.ts';
 import { join } from 'node:path';

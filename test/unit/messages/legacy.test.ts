@@ -62,7 +62,7 @@ describe('what a mirror says of its decisions', () => {
   });
 
   it('is said by a machine: no sentence has outlived its use', () => {
-    const source = ['src/core', 'src/agent', 'src/messages']
+    const source = ['src/core', 'src/machine', 'src/agent', 'src/messages']
       .flatMap((folder) =>
         readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) =>
           join(folder, file),
