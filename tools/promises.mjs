@@ -1,13 +1,13 @@
 /**
  * `node tools/promises.mjs`, after `npm run build`: reads from the history what the releases have
- * promised, and writes the exports of package.json and the fixtures that guard those promises.
+ * promised, and writes the fixtures that guard those promises. The build exports the modules that
+ * test/fixtures/released-exports.json lists.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { exportsOf } from '../dist/test/support/house/exports.js';
 import { references } from '../dist/test/support/house/promised.js';
-import { formerFolders } from './lib/former-paths.mjs';
 import { root } from './lib/step.mjs';
 
 /** The releases of which every file could be imported. This list is final. */
@@ -39,13 +39,6 @@ const withdrawn = {
   'src/host/pair-state': 'PairRecord PairRuntimeFile',
   'src/host/pairs': 'Pairs isDecided',
 };
-
-/** These folders are exported whole, because no new source file can appear in them. */
-const wholeFolders = [
-  'build/Release',
-  'docs',
-  ...['addons', 'page', 'programs', ...formerFolders].map((name) => `dist/${name}`),
-];
 
 const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' });
 const read = (path) => readFileSync(join(root, path), 'utf8');
@@ -93,26 +86,22 @@ function packedFiles({ files, text }) {
   return files.filter((file) => packed.test(file));
 }
 
-/** Returns the line of a file, with the shorter spellings that `require` and bundlers accept. */
-function lineOf(file) {
-  const spellings = [file, file.replace(/\.js(on)?$/, ''), file.replace(/\/index\.js$/, '')];
-  return union(spellings)
-    .map((spelling) => `"./${spelling}": "./${file}"`)
-    .join(', ');
+/** Returns whether programs can reach this file by its path. The manual's pages may come and go. */
+function isPromised(file) {
+  try {
+    import.meta.resolve(`holdfast/${file}`);
+    return !file.startsWith('docs/');
+  } catch (error) {
+    if (error.code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') throw error;
+    return false;
+  }
 }
 
-/** Replaces the exports that follow the library's entry points. They end package.json. */
-function writeExports(files) {
-  const single = files.filter((file) => !wholeFolders.some((one) => file.startsWith(`${one}/`)));
-  const paths = union(['package.json', ...wholeFolders.map((one) => `${one}/*`)], single.sort());
-  const [head] = read('package.json').split('"./package.json":');
-  write('package.json', `${head}${paths.map(lineOf).join(',\n    ')}\n  }\n}\n`);
-}
-
-function addReferences() {
+function addPromises() {
   const file = 'test/fixtures/promised.json';
   const promised = JSON.parse(read(file));
-  for (const { files, text } of releases.map(treeOf)) {
+  const trees = releases.map(treeOf);
+  for (const { files, text } of trees) {
     for (const [page, namesOf] of Object.entries(references)) {
       if (!files.includes(page)) continue;
       const sections = (promised.pages[page] ??= {});
@@ -120,15 +109,14 @@ function addReferences() {
         sections[section] = union(sections[section], names);
     }
   }
-  writeJson(file, { ...promised, releases });
+  const files = union(promised.files, trees.flatMap(packedFiles).filter(isPromised)).sort();
+  writeJson(file, { ...promised, releases, files });
 }
 
-const trees = openReleases.map(treeOf);
-const modules = releasedModules(trees);
+const modules = releasedModules(openReleases.map(treeOf));
 const paths = Object.keys(modules).sort();
 writeJson(
   'test/fixtures/released-exports.json',
   Object.fromEntries(paths.map((path) => [path, modules[path].sort().join(', ')])),
 );
-writeExports([...paths.map((path) => `dist/${path}.js`), ...trees.flatMap(packedFiles)]);
-addReferences();
+addPromises();

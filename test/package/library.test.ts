@@ -6,6 +6,7 @@ import { after, before, describe, type TestContext, test } from 'node:test';
 import { addWitness, type Host, Lab, LabCluster } from 'holdfast/lab';
 import { textOf } from '../../src/lab/tool.ts';
 import { packageRoot } from '../../src/system/version.ts';
+import { importableModules } from '../support/house/released.ts';
 import { agentCommand, eventually, skip } from '../support/lab/support.ts';
 import { pack, run } from './npm-support.ts';
 
@@ -35,6 +36,11 @@ const compilerOptions = {
   noUncheckedIndexedAccess: true,
   skipLibCheck: false,
 };
+
+/** This compiles only if the declarations are found behind each spelling of a released path. */
+const releasedPaths = `export { type AgentClient } from 'holdfast/dist/src/api/client.js';
+export { parseClusterConfig } from 'holdfast/dist/src/config';
+export { version } from 'holdfast/dist/src/system/version';`;
 
 async function threeHosts(t: TestContext): Promise<[Host, Host, Host]> {
   const lab = await Lab.up({ hosts: 3, clients: 0 });
@@ -81,6 +87,7 @@ for (const [source, prepare] of Object.entries(sources)) {
       }
       copy(join(project, 'node_modules/holdfast/examples'));
       copy(join(packageRoot, 'test/fixtures/library'));
+      writeFileSync(join(project, 'released-paths.ts'), releasedPaths);
     });
     after(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -95,6 +102,13 @@ for (const [source, prepare] of Object.entries(sources)) {
         console.log(connectAgent === former);`;
       const words = ['--no-addons', '--input-type=module', '--eval', program];
       assert.equal(await run(project, process.execPath, ...words), 'true');
+    });
+
+    test('every released module that is not a program loads', async () => {
+      const program = `for (const path of process.argv.slice(1))
+        await import(\`holdfast/dist/\${path}.js\`).catch((error) => console.log(path, error.message));`;
+      const words = ['--input-type=module', '--eval', program, ...importableModules];
+      assert.equal(await run(project, process.execPath, ...words), '');
     });
 
     test("the project's own module survives a power failure", async () => {

@@ -18,7 +18,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { formerFolders, forwarders, writeForwarders } from './former-paths.mjs';
+import { forwarders, forwardingFolders, writeForwarders } from './former-paths.mjs';
 import { lackPackages, needNode, needPackages, nodeFloor } from './machine.mjs';
 import { buildManual, manualSources } from './manual.mjs';
 import { buildPage, pageSources } from './page.mjs';
@@ -221,7 +221,7 @@ function sourceOf(output) {
 function tidyDist(compiled) {
   const dist = join(root, 'dist');
   const record = join(dist, '.tsbuildinfo');
-  const outputs = [...sourceFolders, ...formerFolders].flatMap((folder) =>
+  const outputs = [...sourceFolders, ...forwardingFolders].flatMap((folder) =>
     filesBelow(join(dist, folder)),
   );
   const former = forwarders();

@@ -1,28 +1,30 @@
 /**
- * Tests that every released file can still be imported with its names, and that no other can.
- * tools/promises.mjs writes both lists. CONTRIBUTING.md says how to move or delete such a file.
+ * Tests that every released file can still be imported with its names, and that no other module can.
+ * tools/promises.mjs writes the lists. CONTRIBUTING.md says how to move or delete such a file.
  */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { version } from '../../../src/system/version.ts';
 import { exportsOf } from '../../support/house/exports.ts';
-import { read, root } from '../../support/house/source.ts';
+import {
+  importableModules,
+  releasedModules,
+  releasedNames,
+  specifiersOf,
+} from '../../support/house/released.ts';
+import { read, root, sources } from '../../support/house/source.ts';
 
 type Table = Record<string, string>;
-const released = JSON.parse(read('test/fixtures/released-exports.json')) as Table;
-const { exports } = JSON.parse(read('package.json')) as { exports: Table };
 const tool = (await import(join(root, 'tools/lib/former-paths.mjs'))) as {
   forwarders(): Map<string, string>;
 };
 const forwarders = tool.forwarders();
-
-const namesOf = (path: string): string[] => released[path]?.match(/(type )?\w+/g) ?? [];
-const resolve = (path: string): string =>
-  relative(root, fileURLToPath(import.meta.resolve(`holdfast/${path}`)));
-/** Node.js would need seconds for all paths, so it is asked only about those that need a pattern. */
-const lookUp = (path: string): string => exports[`./${path}`]?.slice(2) ?? resolve(path);
+const require = createRequire(import.meta.url);
 
 function textOf(path: string): string {
   const file = join(root, 'dist', path);
@@ -35,58 +37,77 @@ function textOf(path: string): string {
   return forwarder ?? read(`${path}.ts`);
 }
 
-test('every released module resolves, with and without its extension', () => {
-  for (const path of Object.keys(released)) {
-    const file = `dist/${path}.js`;
-    assert.equal(lookUp(file), file);
-    // The other folders have always needed the extension.
-    if (/^(src|bench)\//.test(path)) assert.equal(lookUp(`dist/${path}`), file);
+test('all spellings of a released module lead to one file, for import and require', () => {
+  for (const path of releasedModules) {
+    const file = require.resolve(`holdfast/dist/${path}.js`);
+    for (const specifier of specifiersOf(path)) {
+      assert.equal(require.resolve(specifier), file);
+      assert.equal(fileURLToPath(import.meta.resolve(specifier)), file);
+    }
   }
-  for (const path of ['dist/src/config', 'dist/src/config/index', 'dist/src/config/index.js'])
-    assert.equal(resolve(path), 'dist/src/config/index.js');
 });
 
-test('every exported file exists', () => {
-  const files = new Set(Object.values(exports).map((file) => file.replace(/\*$/, '')));
-  const gone = [...files].filter((file) => !existsSync(join(root, file)));
-  assert.deepEqual(gone, []);
+test('every other released file resolves to itself, also without .js or .json', () => {
+  const { files } = JSON.parse(read('test/fixtures/promised.json')) as { files: string[] };
+  for (const file of files) {
+    for (const path of [file, file.replace(/\.js(on)?$/, '')])
+      assert.equal(require.resolve(`holdfast/${path}`), join(root, file));
+  }
 });
 
 test('every released module has its released values and types', () => {
-  const gone = Object.keys(released).flatMap((path) => {
+  const gone = releasedModules.flatMap((path) => {
     const present = exportsOf(path, textOf);
-    return namesOf(path)
+    return releasedNames(path)
       .filter((name) => !present.includes(name) && !present.includes(name.replace('type ', '')))
       .map((name) => `${path}: ${name}`);
   });
   assert.deepEqual(gone, []);
 });
 
-test('every former path loads, and has its values', async () => {
-  // Importing one of these would run it.
-  const programs = ['src/aside-child', 'src/demo', 'demo/main'];
-  for (const path of Object.keys(released)) {
-    const file = join(root, `dist/${path}.js`);
-    if (!forwarders.has(file) || programs.includes(path)) continue;
-    const loaded = (await import(file)) as object;
-    for (const name of namesOf(path))
+test('every released module that is not a program loads, with the values of its file', async () => {
+  for (const path of importableModules) {
+    const loaded = (await import(`holdfast/dist/${path}.js`)) as Record<string, unknown>;
+    const original = (await import(join(root, `dist/${path}.js`))) as object;
+    for (const [name, value] of Object.entries(original))
+      assert.equal(loaded[name], value, `${path}: ${name}`);
+    for (const name of releasedNames(path))
       assert.ok(name.startsWith('type ') || name in loaded, `${path}: ${name}`);
   }
 });
 
-test('a new file is private', () => {
-  const added = [
-    'dist/src/compat/core.js',
-    'dist/src/compat/core',
-    'dist/bench/new.js',
-    'modules/new',
-  ];
-  for (const path of added)
-    assert.throws(() => resolve(path), { code: 'ERR_PACKAGE_PATH_NOT_EXPORTED' }, path);
-  const unreleased = Object.keys(exports)
-    .flatMap((key) => /^\.\/dist\/(.+)\.js$/.exec(key)?.[1] ?? [])
-    .filter((path) => !(path in released));
-  assert.deepEqual(unreleased, []);
+test('a released module has declarations exactly if its file has them', () => {
+  const isDeclared = (file: string): boolean => existsSync(file.replace(/js$/, 'd.ts'));
+  for (const path of releasedModules) {
+    const file = require.resolve(`holdfast/dist/${path}.js`);
+    assert.equal(isDeclared(file), isDeclared(join(root, `dist/${path}.js`)), path);
+  }
+});
+
+test('a released program runs from its path, and from the one to which it resolves', () => {
+  const path = 'dist/src/cli/main.js';
+  for (const file of [join(root, path), require.resolve(`holdfast/${path}`)]) {
+    const output = execFileSync(process.execPath, [file, '--version'], { encoding: 'utf8' });
+    assert.ok(output.includes(version), output);
+  }
+});
+
+test('a module that was never released is private, and so are the sources and presets', () => {
+  const unreleased = sources(['src', 'bench', 'examples', 'test'], ['.ts'])
+    .map(({ path }) => path.replace(/\.ts$/, ''))
+    .filter((path) => !releasedModules.includes(path));
+  assert.ok(unreleased.includes('src/compat/core'));
+  for (const path of unreleased) {
+    const specifier = `holdfast/dist/${path}.js`;
+    assert.throws(() => require.resolve(specifier), { code: 'MODULE_NOT_FOUND' }, specifier);
+  }
+  assert.throws(() => require.resolve('holdfast/dist/src/compat/core'), {
+    code: 'MODULE_NOT_FOUND',
+  });
+  for (const path of ['src/agent.ts', 'presets/nfs/inspect', 'tools/build.mjs'])
+    assert.throws(() => require.resolve(`holdfast/${path}`), {
+      code: 'ERR_PACKAGE_PATH_NOT_EXPORTED',
+    });
 });
 
 test('exports are found in each of their forms', () => {

@@ -47,10 +47,13 @@ test('no import loads an addon, and the parsers work without one', () => {
   assert.equal(execFileSync(process.execPath, words, { cwd: root, encoding: 'utf8' }), 'true\n');
 });
 
-test('files can still be reached by their paths, with or without the extension', () => {
-  for (const file of ['package.json', 'dist/src/api/client.js', 'bin/holdfast']) {
+test('files can still be reached by their paths, with or without the extension', async () => {
+  for (const file of ['package.json', 'bin/holdfast']) {
     for (const path of [file, file.replace(/\.\w+$/, '')]) {
       assert.equal(require.resolve(`holdfast/${path}`), join(root, file));
     }
   }
+  const client = (await import(join(root, 'dist/src/api/client.js'))) as object;
+  for (const path of ['dist/src/api/client.js', 'dist/src/api/client'])
+    assert.deepEqual({ ...(await import(require.resolve(`holdfast/${path}`))) }, { ...client });
 });
