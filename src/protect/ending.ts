@@ -1,9 +1,11 @@
 /** Decides which server of a mirror keeps the application when its module is removed. */
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import { HoldfastError } from '../errors.ts';
 import type { ServerState } from './local-server.ts';
 import type { Ending, ProtectRecord } from './record.ts';
 
-export const isPrimary = ({ status }: ServerState): boolean => status?.pair?.role === 'primary';
+/** @deprecated Use `isAutomaticPrimary` of contract/primary.ts. */
+export const isPrimary = ({ status }: ServerState): boolean => isAutomaticPrimary(status);
 
 /** `states` are those of the servers that answer. Throws HF-PROTECT-032 if another one may have newer data. */
 export function endingOf(

@@ -1,6 +1,7 @@
 /** Works out what a further order of `protect` would add to a module. It changes nothing. */
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import { isWithin, textOf } from '../machine/places.ts';
 import { userconfig } from '../agent/templates/history.ts';
 import { checkText } from '../agent/templates/service-module.ts';
@@ -17,7 +18,6 @@ import { chooseChecks } from './checks.ts';
 import { unique } from './commands.ts';
 import { meantBy } from './directories.ts';
 import { type Application, wrongValue } from './discover.ts';
-import { isPrimary } from './ending.ts';
 import { Equaliser, keepEqual } from './equalise.ts';
 import { extendedXml } from './extension-xml.ts';
 import { type LocalServer, type ServerState, surveyMs } from './local-server.ts';
@@ -116,7 +116,10 @@ export async function repetitionOf(team: Team, order: ProtectOrder): Promise<Rep
   if (stranger !== undefined) throw notNow(module, `${stranger.node} does not have it`);
   const older = states.find((one) => one.isExtending === undefined);
   if (older !== undefined) throw notNow(module, `${older.node} needs an update of Holdfast`);
-  const source = mode === 'farm' ? team.agent.node : states.find(isPrimary)?.node;
+  const source =
+    mode === 'farm'
+      ? team.agent.node
+      : states.find(({ status }) => isAutomaticPrimary(status))?.node;
   if (source === undefined) throw notNow(module, 'it has no primary');
   return { ...found, source, states };
 }

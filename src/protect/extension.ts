@@ -3,9 +3,9 @@
  * failure or a crash. Once it serves with it, the others owe it, and are asked until they have it.
  */
 import { deploy, type Observer, runStage } from '../cluster/modules/deployment.ts';
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import { HoldfastError, messageOf } from '../errors.ts';
 import { type Attempt, copyProgress, notReady } from './apply.ts';
-import { isPrimary } from './ending.ts';
 import { deliverJobs } from './job-courier.ts';
 import type { ServerState } from './local-server.ts';
 import type { Extension } from './record.ts';
@@ -16,7 +16,7 @@ import { ask, type Team } from './servers.ts';
  * down, an operator may have made that one primary, and its data is then the newer.
  */
 export function courseOf(own: ServerState, other: ServerState): 'deliver' | 'takeBack' | 'wait' {
-  if (!isPrimary(other)) return isPrimary(own) ? 'deliver' : 'wait';
+  if (!isAutomaticPrimary(other.status)) return isAutomaticPrimary(own.status) ? 'deliver' : 'wait';
   return own.status?.signature === other.status?.signature ? 'deliver' : 'takeBack';
 }
 

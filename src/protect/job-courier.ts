@@ -1,5 +1,5 @@
 /** Guards the cron jobs that appear later, and takes those of a primary to its secondary. */
-import { isPrimary } from './ending.ts';
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import { ask, type Team } from './servers.ts';
 
 const everyMs = 5000;
@@ -53,7 +53,8 @@ export class JobCourier {
     if (dueMs === Infinity || (!changed?.length && performance.now() < dueMs)) return;
     const state = await ask(this.#team, agent.node, { step: 'state', module });
     const peer = servers.find((name) => name !== agent.node);
-    if (peer === undefined || !isPrimary(state) || state.status?.maintenance) return;
+    if (peer === undefined || !isAutomaticPrimary(state.status) || state.status?.maintenance)
+      return;
     this.#dueMs.set(module, Infinity);
     try {
       await deliverJobs(this.#team, module, peer);

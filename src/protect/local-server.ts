@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { unordered } from '../agent/journal/order-context.ts';
 import { listedUnits } from '../checkers/listed-units.ts';
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import { CronJobs, type Remainder } from '../machine/jobs/cron-jobs.ts';
 import { refuseHolders } from '../agent/mirror/engine/directory-holders.ts';
 import { hasNftables } from '../agent/mirror/vip/reply-source.ts';
@@ -374,7 +375,7 @@ export class LocalServer {
   async #acceptJobs({ ending }: ProtectRecord, { module, shares, force }: StepOf<'jobs'>) {
     const jobs = await CronJobs.open(this.#paths.state, module);
     // The sender may not know yet that it has been replaced.
-    if (jobs === null || ending !== null || this.#status(module)?.pair?.role === 'primary')
+    if (jobs === null || ending !== null || isAutomaticPrimary(this.#status(module)))
       throw new HoldfastError('HF-PROTECT-024', { module });
     return jobs.accept(shares, force);
   }

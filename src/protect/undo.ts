@@ -1,7 +1,8 @@
 /** Removes a module of `protect` from its servers, on request or after a failure. */
+import { isAutomaticPrimary } from '../contract/primary.ts';
 import type { Unprotected } from '../contract/protect.ts';
 import { HoldfastError } from '../errors.ts';
-import { endingOf, isPrimary } from './ending.ts';
+import { endingOf } from './ending.ts';
 import type { ServerState } from './local-server.ts';
 import type { ProtectRecord } from './record.ts';
 import { ask, type Team } from './servers.ts';
@@ -31,7 +32,9 @@ export async function undo(team: Team, record: ProtectRecord, force: boolean): P
   const isMember = (state: ServerState): boolean => state.record?.id === record.id;
   const stopped: ServerState[] = [];
   // A secondary that still ran would take over.
-  for (const state of before.toSorted((a, b) => Number(isPrimary(a)) - Number(isPrimary(b)))) {
+  for (const state of before.toSorted(
+    (a, b) => Number(isAutomaticPrimary(a.status)) - Number(isAutomaticPrimary(b.status)),
+  )) {
     stopped.push(isMember(state) ? await ask(team, state.node, { step: 'stop', module }) : state);
   }
   const ending = endingOf(record, stopped);

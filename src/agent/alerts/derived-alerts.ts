@@ -1,4 +1,5 @@
 /** Finds what people want to hear of, but no part of the agent reports: takeovers, refused ones, finished resyncs. */
+import { isAutomaticPrimary, isPrimary } from '../../contract/primary.ts';
 import { alertId, isAlert, type ModuleAlertName, parseAlertId } from '../../messages/alert-ids.ts';
 import type { PlannedWork } from '../../alerts/planned.ts';
 import type { RunningOperation } from '../../contract/running-operations.ts';
@@ -155,8 +156,8 @@ export class Noteworthy {
 
   /** The other server sees only an orderly handover, so the cause has to be reported from here. */
   #onAction(module: string, { action, by }: HoldfastEvent<'action'>): void {
-    const isPrimary = this.#modules.find(({ name }) => name === module)?.pair?.role === 'primary';
-    if (!isPrimary || action === 'restart' || !this.#ports.isHeard()) return;
+    const status = this.#modules.find(({ name }) => name === module) ?? null;
+    if (!isAutomaticPrimary(status) || action === 'restart' || !this.#ports.isHeard()) return;
     const text = `${module}: ${this.#ports.agent.node} gives up the service after a failure (${by})`;
     this.#found.push({
       id: alertId('failed', { module }),
@@ -175,7 +176,7 @@ export class Noteworthy {
     if (pair === null || pair.role === 'primary' || state === 'STOP') return null;
     const refuses = (one: Why): boolean =>
       isReason(one, ...refusals) || (isLeft && isReason(one, ...waits));
-    const isServed = !isLeft && (pair.peer.state === 'PRIM' || pair.peer.state === 'ALONE');
+    const isServed = !isLeft && isPrimary(pair.peer);
     return isServed ? null : (why[reasonsOf(status).findIndex(refuses)] ?? null);
   }
 

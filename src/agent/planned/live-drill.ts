@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { isPrimary } from '../../contract/primary.ts';
 import { isShared } from '../path/targets.ts';
 import { settlingCode } from '../../core/path/evidence.ts';
 import { settleMsOf } from '../../config/probe.ts';
@@ -25,7 +26,7 @@ import { hasNotStarted } from '../hosted-module.ts';
 import { type Ran, ranSchema } from '../state/former-run.ts';
 import { Kept } from '../state/runtime.ts';
 import { askOthers, lookMs, modulePath, otherServers, runAsBefore } from '../upgrade/moves.ts';
-import { isPrimary, serves, unnoticed } from '../upgrade/restart-plan.ts';
+import { serves, unnoticed } from '../upgrade/restart-plan.ts';
 import { ranOf } from '../upgrade/restart-record.ts';
 import { ownStatus, type PlannedPorts } from './ports.ts';
 

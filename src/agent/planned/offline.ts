@@ -4,10 +4,11 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ModuleStatus } from '../../contract/agent.ts';
+import { isPrimary } from '../../contract/primary.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { primaryUnits } from '../../checkers/listed-units.ts';
 import { lookMs, otherServers, takeOverMs } from '../upgrade/moves.ts';
-import { isPrimary, type Server } from '../upgrade/restart-plan.ts';
+import { type Server } from '../upgrade/restart-plan.ts';
 import type { PlannedPorts } from './ports.ts';
 import { UnitBlock } from './unit-block.ts';
 

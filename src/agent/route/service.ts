@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import * as z from 'zod';
 import { arrivalOf } from '../../config/arrival.ts';
 import type { ModuleConfig } from '../../config/model.ts';
+import { isPrimary } from '../../contract/primary.ts';
 import { routeFit, type RouteFitness, routeStep } from '../../core/network/route-fitness.ts';
 import { type HoldfastError, stackOf } from '../../errors.ts';
 import { alertId } from '../../messages/alert-ids.ts';
@@ -154,7 +155,7 @@ export class RouteWatch {
   /** A standby gets no grace: it has no clients to lose, and must not be handed any. */
   #isWorseStandby(hosted: Hosted, lacks: number): boolean {
     if (lacks === 0 || this.#lacking(hosted.name, lacks).length > 0) return false;
-    return !['PRIM', 'ALONE'].includes(hosted.status().state);
+    return !isPrimary(hosted.status());
   }
 
   #hasStandIn({ name, farm }: Hosted, lacksMax: number): boolean {

@@ -1,9 +1,10 @@
 /** The steps by which work leaves this server and returns. Upgrades, evacuations and live drills share them. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Agent, ModuleStatus, NodeStatus } from '../../contract/agent.ts';
+import { isPrimary } from '../../contract/primary.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import type { Ran } from '../state/former-run.ts';
-import { isPrimary, type Restart, restartOf, type Server } from './restart-plan.ts';
+import { type Restart, restartOf, type Server } from './restart-plan.ts';
 import { swapOrder } from '../dependencies/plan.ts';
 
 /** @deprecated It belongs to the table of operations. */

@@ -1,4 +1,5 @@
 /** Decides what the restart of a server takes and what it would cost, and in which order servers restart. It is pure. */
+import { isPrimary } from '../../contract/primary.ts';
 import { swapBlocker } from '../policy/swap.ts';
 import type { ModuleStatus, NodeStatus } from '../../contract/agent.ts';
 import { isReason, type Why } from '../../messages/reason.ts';
@@ -22,8 +23,8 @@ export interface Restart {
   readonly risks: readonly string[];
 }
 
-export const isPrimary = ({ state }: Pick<ModuleStatus, 'state'>): boolean =>
-  state === 'PRIM' || state === 'ALONE';
+/** @deprecated Import from contract/primary.ts. */
+export { isPrimary };
 
 const copyOn = (servers: readonly Server[], node: string, name: string): ModuleStatus | undefined =>
   servers.find((one) => one.node === node)?.modules.find((module) => module.name === name);

@@ -1,8 +1,8 @@
 /** Describes how a module runs before it is stopped as planned, and tells whether it has come back. */
 import type { ModuleStatus } from '../../contract/agent.ts';
+import { isPrimary } from '../../contract/primary.ts';
 import type { Ran } from '../state/former-run.ts';
 import { RuntimeFile } from '../state/runtime.ts';
-import { isPrimary } from './restart-plan.ts';
 
 export type { Ran };
 /** @deprecated Use agent/state/restart-note. */

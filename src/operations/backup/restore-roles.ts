@@ -5,6 +5,7 @@
 import type { ModuleStatus } from '../../contract/agent.ts';
 import { hasNotStarted } from '../../agent/hosted-module.ts';
 import { serves } from '../../agent/policy/condition.ts';
+import { hasPrimaryRole } from '../../contract/primary.ts';
 
 export interface Server {
   readonly node: string;
@@ -14,19 +15,16 @@ export interface Server {
 /** An automatic mirror stays in these phases, and accepts `restart` in them. */
 const settledPhases = ['prim', 'primGate', 'primResting'];
 
-export const isPrimary = ({ pair, replica }: ModuleStatus): boolean =>
-  pair === null ? replica?.role === 'prim' : pair.role === 'primary';
-
 export const isStopped = ({ state, readiness }: ModuleStatus): boolean =>
   state === 'STOP' && readiness === 'NotReady';
 
 const isSettled = (status: ModuleStatus): boolean =>
-  status.pair === null ? isPrimary(status) : settledPhases.includes(status.pair.phase);
+  status.pair === null ? hasPrimaryRole(status) : settledPhases.includes(status.pair.phase);
 
 /** Returns the server that should restore. `others` are those of the mirror that have answered. */
 export function restoringServer(own: Server, others: readonly Server[]): string {
   const all = [own, ...others];
-  const primary = all.find(({ status }) => isPrimary(status));
+  const primary = all.find(({ status }) => hasPrimaryRole(status));
   // While the application fails on both servers, the role comes back sooner than it could be caught.
   if (primary !== undefined) return isSettled(primary.status) ? primary.node : own.node;
   const [newest] = all

@@ -17,6 +17,7 @@ import {
   type RestoreStatus,
 } from '../../contract/backup-restore.ts';
 import type { BackupProgress } from '../../contract/backup.ts';
+import { hasPrimaryRole } from '../../contract/primary.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { withFollowers } from '../../agent/dependencies/plan.ts';
 import type { HostNode } from '../../agent/node.ts';
@@ -27,7 +28,6 @@ import { askOthers, modulePath, type MovePorts, otherServers } from '../../agent
 import type { RestoreGate } from '../../agent/mirror/restore-gate.ts';
 import {
   hasStarted,
-  isPrimary,
   isStopped,
   orderToFollow,
   orderToStart,
@@ -213,7 +213,7 @@ export class Restores {
     if (hosted(module).isDistant === true) return;
     for (const { node, status } of await this.#others(module)) {
       const verb = orderToFollow(status, wasServing);
-      if (verb === null || isPrimary(status)) continue;
+      if (verb === null || hasPrimaryRole(status)) continue;
       const other = this.#ports.other(node);
       void (verb === 'start' ? other.command(module, verb) : other.second(module, 'plain')).catch(
         (error: unknown) => record(module, `${node}: ${messageOf(error)}`),
@@ -289,7 +289,7 @@ export class Restores {
   /** A distant copy restores only if an operator has made it the primary. */
   #choose(own: Server, others: readonly Server[]): string {
     const [first, ...rest] = others;
-    const isAside = this.#ports.hosted(own.status.name).isDistant && !isPrimary(own.status);
+    const isAside = this.#ports.hosted(own.status.name).isDistant && !hasPrimaryRole(own.status);
     return isAside && first ? restoringServer(first, rest) : restoringServer(own, others);
   }
 
@@ -307,7 +307,7 @@ export class Restores {
     const answers = await askOthers<ModuleStatus>(this.#ports, modulePath(module), isAsked);
     return answers
       .map(([node, status]) => ({ node, status }))
-      .filter(({ node, status }) => pair.includes(node) || isPrimary(status));
+      .filter(({ node, status }) => pair.includes(node) || hasPrimaryRole(status));
   }
 }
 

@@ -32,9 +32,6 @@ export const configOf = ({ agent }: SyncParts, module: string): ModuleConfig | u
 export const recordOf = async ({ local }: SyncParts, module: string) =>
   (await local.records()).find(({ plan }) => plan.module === module);
 
-export const isPrimary = (status: ModuleStatus | null): boolean =>
-  status?.state === 'PRIM' || status?.state === 'ALONE' || status?.pair?.role === 'primary';
-
 /** Returns the replicated directories, and the files that `protect` has written for this server. */
 export async function leftOut({ agent, local }: SyncParts): Promise<string[]> {
   const written = (await local.records()).flatMap(({ files }) => files.map(({ path }) => path));

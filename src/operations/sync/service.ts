@@ -2,6 +2,7 @@
 import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isPrimary } from '../../contract/primary.ts';
 import { isWithin, orNull } from '../../machine/places.ts';
 import { isCommonFolder, isIdentity } from '../../machine/observation/rules.ts';
 import { isRenewable } from '../../sync/approval.ts';
@@ -17,7 +18,7 @@ import type { Synchroniser } from '../../protect/servers.ts';
 import { enlist, enlistment } from './enlist.ts';
 import { Follower } from './follower.ts';
 import { withApproval } from './listing.ts';
-import { configOf, isPrimary, leftOut, recordOf, statusOf, type SyncParts } from './parts.ts';
+import { configOf, leftOut, recordOf, statusOf, type SyncParts } from './parts.ts';
 import { askStep, type Member, post, type SyncStep } from './steps.ts';
 import { Target } from './target.ts';
 import { scopeOf, Transfer } from './transfer.ts';

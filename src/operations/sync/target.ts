@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { appendFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { listedUnits } from '../../checkers/listed-units.ts';
+import { isPrimary } from '../../contract/primary.ts';
 import { contentsIn } from '../../sync/candidate.ts';
 import { runTask, syncFolderOf, syncHome } from '../../sync/run.ts';
 import { type Made, SyncStore } from '../../sync/store.ts';
@@ -16,15 +17,7 @@ import { systemctl } from '../../protect/commands.ts';
 import { statesOf } from '../../protect/local-server.ts';
 import { makePrivateFolder } from '../../system/durable.ts';
 import { Turns } from '../../system/keyed-queue.ts';
-import {
-  configOf,
-  isPrimary,
-  leftOut,
-  ownNames,
-  recordOf,
-  statusOf,
-  type SyncParts,
-} from './parts.ts';
+import { configOf, leftOut, ownNames, recordOf, statusOf, type SyncParts } from './parts.ts';
 import type { Applied, Member, SyncStep, SyncStepOf } from './steps.ts';
 
 /** With these, waiting would not make a rehearsal possible. */

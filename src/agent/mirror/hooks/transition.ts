@@ -1,4 +1,5 @@
 /** Calls the script `transition` for each change of a mirror's state, in order, and repeats a call that fails. */
+import { isPrimary } from '../../../contract/primary.ts';
 import type { Change, Moment, Remembering } from './state.ts';
 import type { ScriptOutcome } from '../../app/scripts.ts';
 import { type Pauses, repeat } from '../../../system/retry.ts';
@@ -37,7 +38,7 @@ export class Transitions {
       (now.readiness === 'Ready' && last.readiness !== 'Ready')
     ) {
       // Only the first call after a swap can tell it from a failover, because the other server then moves on.
-      const wasPrimary = last.state === 'ALONE' || last.state === 'PRIM';
+      const wasPrimary = isPrimary(last);
       const isSwap = wasPrimary && last.action === 'swap' && now.action === 'failover';
       const told: Moment = isSwap ? { ...now, action: 'swap' } : now;
       const all = [...due, { ...told, from: last.state }];

@@ -12,6 +12,7 @@ import type {
 } from '../../../contract/answers/configuration.ts';
 import type { ModuleSummary } from '../../../contract/answers/overview.ts';
 import type { AlertList } from '../../../contract/alert-delivery.ts';
+import { isPrimary } from '../../../contract/primary.ts';
 import { usePolled } from '../../lib/delivery.ts';
 import { call, ofModule } from '../../lib/api.ts';
 import { answeredBy, cell, names, server } from '../../lib/live.ts';
@@ -28,7 +29,6 @@ interface Side {
   readonly module: ModuleSummary;
 }
 
-const isPrimary = ({ module: { state } }: Side): boolean => state === 'PRIM' || state === 'ALONE';
 const isReady = ({ module: { readiness } }: Side): boolean => readiness === 'Ready';
 
 export function Begin({
@@ -70,7 +70,8 @@ export function Begin({
   // Until somebody has started the module, or chosen where it begins, waiting is no failure.
   const isAsked = next.answer?.step === 'start' || next.answer?.step === 'choose';
   const isGreen =
-    sides.every(isReady) && (!isMirror || (sides.length > 1 && sides.some(isPrimary)));
+    sides.every(isReady) &&
+    (!isMirror || (sides.length > 1 && sides.some(({ module }) => isPrimary(module))));
   return (
     <>
       <h1 tabIndex={-1}>{isGreen ? `${name} is running` : `Start ${name}`}</h1>
@@ -84,7 +85,7 @@ export function Begin({
           <Clients
             template={template?.name ?? ''}
             fields={fields}
-            primary={sides.find(isPrimary)?.node ?? first.node}
+            primary={sides.find(({ module }) => isPrimary(module))?.node ?? first.node}
             isManual={isManual}
           />
           {isManual && <NoArbiter />}
