@@ -12,7 +12,7 @@ import {
 } from '../machine/places.ts';
 import { Packages, plainName } from '../machine/observation/packages.ts';
 import { isCommonFolder, isIdentity, isOfSystem } from '../machine/observation/rules.ts';
-import { linesOf, type Unit, unique } from './commands.ts';
+import { accountsOf, type Unit, unique } from './commands.ts';
 
 export const sitePlaces = ['/var/www', '/srv'];
 export const dataPlaces = [
@@ -82,9 +82,8 @@ function search(places: readonly string[], matches: (stat: Stats, path: string) 
 /** Returns the directories in which a user may write, as their owner or through its own group. */
 export async function writableBy(user: string, places: readonly string[]): Promise<string[]> {
   if (['nobody', 'daemon'].includes(user)) return [];
-  const [account = ''] = await linesOf('getent', 'passwd', user);
-  const [group = ''] = await linesOf('getent', 'group', user);
-  const [uid, gid] = [account, group].map((line) => Number(line.split(':')[2]));
+  const uid = (await accountsOf('user', [user]))[0]?.number;
+  const gid = (await accountsOf('group', [user]))[0]?.number;
   const found = search(
     places,
     ({ mode, ...owner }, path) =>

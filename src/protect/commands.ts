@@ -1,5 +1,6 @@
 /** Runs the programs with which `protect` looks at a server and changes it. */
 import { HoldfastError } from '../errors.ts';
+import { type AccountKind, lookUpAccounts } from '../system/accounts.ts';
 import { answerOf, isCutShort, NoAnswer } from '../system/answer.ts';
 import { quoted } from '../system/shell-word.ts';
 import { execute } from '../system/spawn.ts';
@@ -21,6 +22,9 @@ const notFound: Readonly<Record<string, number>> = { getent: 2, 'dpkg-query': 1 
 export async function linesOf(program: string, ...args: readonly string[]): Promise<string[]> {
   return linesIn(await answerOf(program, args, { ...options, notFound: notFound[program] }));
 }
+
+export const accountsOf = (kind: AccountKind, keys: readonly string[]) =>
+  lookUpAccounts(kind, keys, options);
 
 /**
  * Runs a program such as `du`, which goes through any number of things that change meanwhile. At

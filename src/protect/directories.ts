@@ -10,7 +10,7 @@ import { mountAt, unescapePath } from '../core/checks/filesystem.ts';
 import { safeRealPath } from '../system/safe-path.ts';
 import { readUnits as readEach } from '../system/units.ts';
 import { dataPlaces, definitionOf, sitePlaces, writableBy } from './belongings.ts';
-import { linesOf, readUnits, type Unit } from './commands.ts';
+import { accountsOf, readUnits, type Unit } from './commands.ts';
 
 export interface FoundDirectory extends PlannedDirectory {
   /** The path under which the application knows it. */
@@ -84,16 +84,16 @@ function packagedWith(unit: Unit): string[] {
 }
 
 async function guessesFor(unit: Unit, users: readonly string[]): Promise<FoundDirectory[]> {
-  const accounts = users.length === 0 ? [] : await linesOf('getent', 'passwd', ...users);
+  const accounts = await accountsOf('user', users);
   const sources = {
     'named in the unit': unit
       .words('WorkingDirectory', 'ReadWritePaths', 'ExecStart')
       .map((word) => word.replace(/^[^/]*[=!+-]/, '')),
-    [homeSource]: accounts.map((line) => line.split(':')[5] ?? ''),
+    [homeSource]: accounts.map(({ home }) => home),
     'part of its package': packagedWith(unit),
   };
   // In other places, such as /home or /data, only an argument that the unit's user owns counts.
-  const owners = accounts.map((line) => Number(line.split(':')[2]));
+  const owners = accounts.map(({ number }) => number);
   const isOwnArgument = (path: string): boolean =>
     /^\/(?!etc\/|opt\/|usr\/)/.test(path) &&
     path !== unit.field('WorkingDirectory') &&

@@ -15,7 +15,7 @@ import { safeRealPath } from '../system/safe-path.ts';
 import type { Attachments } from './attachments.ts';
 import { definitionOf, isOfServer, packagedConfiguration, packagesOf } from './belongings.ts';
 import { codeOf, commandFilesOf, sitesIn, widerThan } from './boundary.ts';
-import { linesOf, readUnits, type Unit, unique } from './commands.ts';
+import { accountsOf, readUnits, type Unit, unique } from './commands.ts';
 import {
   belongsToServer,
   directoryAt,
@@ -67,8 +67,8 @@ async function usersOf(
   const numbers = processes.map(
     ({ pid }) => /^Uid:\s+\d+\s+(\d+)/m.exec(textOf(`/proc/${pid}/status`))?.[1] ?? '0',
   );
-  const lines = await linesOf('getent', 'passwd', field('User') || '0', ...unique(numbers));
-  return unique(lines.map((line) => line.split(':')[0] ?? '')).filter((name) => name !== 'root');
+  const accounts = await accountsOf('user', [field('User') || '0', ...unique(numbers)]);
+  return unique(accounts.map(({ name }) => name)).filter((name) => name !== 'root');
 }
 
 function presetDirectories({ name, directories = [] }: Preset, { data = [], uses = [] }: Finding) {

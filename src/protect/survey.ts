@@ -11,7 +11,8 @@ import type { Finding } from '../module/prerequisites.ts';
 import { inspectPreset } from '../presets/ask.ts';
 import { isOwn, ownPresets, readPresets } from '../presets/catalogue.ts';
 import { checksumOf } from '../presets/module-files.ts';
-import { linesOf, readUnits, scan, unique } from './commands.ts';
+import { type AccountKind, databases, parseAccounts } from '../system/accounts.ts';
+import { accountsOf, readUnits, scan, unique } from './commands.ts';
 import { contentsOf } from './contents.ts';
 import { SurveyedGuest, surveyGuest } from './guest-plan.ts';
 import { problemsIn } from './preset-findings.ts';
@@ -38,15 +39,11 @@ export type SurveyOrder = z.infer<typeof SurveyOrder>;
 export type Survey = Awaited<ReturnType<typeof survey>>;
 
 /** Returns the numbers of all users or groups. A directory service may tell only those that are asked for. */
-async function accountsIn(database: string, names: readonly string[]) {
-  const lines = [
-    ...(await scan('getent', [database])).lines,
-    ...(names.length === 0 ? [] : await linesOf('getent', '--', database, ...names)),
-  ];
-  return unique(lines)
-    .map((line) => line.split(':'))
-    .map(([name = '', , number]) => ({ name, number: Number(number) }))
-    .filter(({ number }) => !isDynamic(number));
+async function accountsIn(kind: AccountKind, names: readonly string[]) {
+  const { lines } = await scan('getent', [databases[kind]]);
+  const all = [...parseAccounts(kind, lines.join('\n')), ...(await accountsOf(kind, names))];
+  const distinct = new Map(all.map(({ name, number }) => [`${name}:${number}`, { name, number }]));
+  return [...distinct.values()].filter(({ number }) => !isDynamic(number));
 }
 
 const above = (path: string): string[] => (path === '/' ? [] : [...above(dirname(path)), path]);
@@ -157,7 +154,7 @@ export async function survey(order: SurveyOrder & { readonly replicated: readonl
     traits: [...traits, ...files],
     missing: order.needed.filter((path) => !existsSync(path)),
     accounts: {
-      user: await accountsIn('passwd', owners.user),
+      user: await accountsIn('user', owners.user),
       group: await accountsIn('group', owners.group),
     },
     places: directories.map((one) => placeOf(one, bytesIn(one.path))),

@@ -2,23 +2,21 @@
 import { readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { HoldfastError } from '../errors.ts';
-import { change, query } from './programs.ts';
+import {
+  type AccountEntry,
+  type AccountKind,
+  databases,
+  lookUpAccounts,
+  parseAccounts,
+} from '../system/accounts.ts';
+import { change, queryOptions } from './programs.ts';
 
 export const accountKinds = ['group', 'user'] as const;
-export type AccountKind = (typeof accountKinds)[number];
-export const databases = { user: 'passwd', group: 'group' } as const;
 
-export interface Account {
+export interface Account extends AccountEntry {
   readonly kind: AccountKind;
-  readonly name: string;
-  readonly number: number;
   /** False if it comes from a directory service, where `sync` changes nothing. */
   readonly isLocal: boolean;
-  /** These three belong to users, and `members` to groups. Passwords are never read. */
-  readonly gid: number;
-  readonly home: string;
-  readonly shell: string;
-  readonly members: readonly string[];
 }
 
 /** An account that the other server needs. An exact one owns replicated files. */
@@ -45,20 +43,14 @@ export type Additions = z.infer<typeof Additions>;
 /** systemd takes the numbers of DynamicUser= from this range, and corrects owners at each start. */
 export const isDynamic = (number: number): boolean => number >= 61_184 && number <= 65_519;
 
-function parse(of: AccountKind, lines: readonly string[], isLocal: boolean): Account[] {
-  return lines.flatMap((line) => {
-    const [first = '', , number = '', fourth = '', , home = '', shell = ''] = line.split(':');
-    if (!/^\d+$/.test(number)) return [];
-    const gid = of === 'user' ? Number(fourth) : 0;
-    const members = of === 'group' ? (fourth.match(/[^,]+/g) ?? []) : [];
-    return { kind: of, name: first, number: Number(number), isLocal, gid, home, shell, members };
-  });
-}
+const tagged = (of: AccountKind, entries: readonly AccountEntry[], isLocal: boolean): Account[] =>
+  entries.map((entry) => ({ kind: of, ...entry, isLocal }));
 
 /** The accounts of this server. A directory service is asked only for those that are needed. */
 export class AccountDatabase {
   readonly known: Account[] = accountKinds.flatMap((of) =>
-    parse(of, readFileSync(`/etc/${databases[of]}`, 'utf8').split('\n'), true),
+    // A file that cannot be read must not pass for one without accounts.
+    tagged(of, parseAccounts(of, readFileSync(`/etc/${databases[of]}`, 'utf8')), true),
   );
   readonly #asked = new Set<string>();
 
@@ -68,8 +60,8 @@ export class AccountDatabase {
       one.kind === of && (one.name === key || String(one.number) === String(key));
     if (!this.known.some(fits) && !this.#asked.has(`${of} ${key}`)) {
       this.#asked.add(`${of} ${key}`);
-      const lines = await query('getent', ['--', databases[of], String(key)], 2);
-      this.known.push(...parse(of, lines, false).filter(({ number }) => !isDynamic(number)));
+      const found = await lookUpAccounts(of, [String(key)], queryOptions);
+      this.known.push(...tagged(of, found, false).filter(({ number }) => !isDynamic(number)));
     }
     return this.known.find(fits);
   }

@@ -5,10 +5,11 @@ import { execute } from '../system/spawn.ts';
 
 const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
 export const programOptions = { env, cwd: '/', maxBuffer: 64 << 20 };
+export const queryOptions = { ...programOptions, timeout: 60_000 };
 
 /** Returns the lines of an answer. `notFound` is the exit status for a name that is unknown. */
 export async function query(program: string, args: readonly string[], notFound = 0) {
-  const text = await answerOf(program, args, { ...programOptions, notFound, timeout: 60_000 });
+  const text = await answerOf(program, args, { ...queryOptions, notFound });
   return text.split('\n').filter((line) => line !== '');
 }
 

@@ -10,7 +10,8 @@ import { bytesText, duration } from '../../config/values.ts';
 import type { Backup, BackupProgress, BackupProof } from '../../contract/backup.ts';
 import { backupLimitMs, shortId } from '../../contract/backup.ts';
 import { HoldfastError } from '../../errors.ts';
-import { execute, start } from '../../system/spawn.ts';
+import { lookUpAccounts } from '../../system/accounts.ts';
+import { start } from '../../system/spawn.ts';
 import { within } from '../../system/time-limit.ts';
 import { isInForeground, localBackups, progressLine, withProgress } from '../backups.ts';
 import { errorLines, exitCodes, warningLines } from '../exit.ts';
@@ -82,10 +83,10 @@ function extractCommand(parent: Command, run: Run): void {
 }
 
 /** Returns the words that run a command as a user, who may exist only in the sandbox. */
-async function becoming(user: string, [program = '', ...enter]: readonly string[]) {
-  const { stdout } = await execute(program, [...enter, 'getent', 'passwd', '--', user]);
-  const [name, , uid, gid, , home] = stdout.split(':');
-  if (home === undefined) throw new HoldfastError('HF-BACKUP-316', { user });
+async function becoming(user: string, enter: readonly string[]) {
+  const [account] = await lookUpAccounts('user', [user], { enter, timeout: 0 });
+  if (account === undefined) throw new HoldfastError('HF-BACKUP-316', { user });
+  const { name, number: uid, gid, home } = account;
   return [
     ...['env', `HOME=${home}`, `USER=${name}`, `LOGNAME=${name}`],
     ...['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--init-groups', '--'],

@@ -12,6 +12,7 @@ import type { Finding } from '../../float/keepalived/ledger.ts';
 import { importKeepalived, type Origin, type Source } from '../../float/keepalived/merge.ts';
 import { type Machine, shellWord } from '../../float/keepalived/scripts.ts';
 import { floatFiles, type ModuleFiles, partitionNote, userconfig } from '../../float/module.ts';
+import { localAccounts } from '../../system/accounts.ts';
 import { errorLines, exitCodes, warningLines } from '../exit.ts';
 import { cannotWrite } from '../files.ts';
 import { plural } from '../format.ts';
@@ -65,7 +66,7 @@ async function importFiles(
   const own = readClusterConfig(io.paths.clusterXml).config;
   const sources = await sourcesOf(io, args, own);
   const cluster = own ?? (await standIn(sources));
-  const imported = importKeepalived(sources, await thisMachine());
+  const imported = importKeepalived(sources, thisMachine());
   const modules = imported.modules.map(({ name, float }): Written => {
     const folder = join(options.output ?? '.', name);
     const files = floatFiles(
@@ -165,11 +166,10 @@ async function standIn(sources: readonly Source[]): Promise<ClusterConfig> {
   return config;
 }
 
-async function thisMachine(): Promise<Machine> {
-  const users = await readFile('/etc/passwd', 'utf8').catch(() => '');
+function thisMachine(): Machine {
   return {
     // keepalived uses this account if it exists, and scripts must not gain rights by an import.
-    user: /^keepalived_script(?=:)/m.exec(users)?.[0] ?? 'root',
+    user: localAccounts('user').find(({ name }) => name === 'keepalived_script')?.name ?? 'root',
     addresses: Object.values(ownInterfaces())
       .flatMap((own) => own ?? [])
       .map(({ address, cidr }) => ({ addr: address, prefix: Number(cidr?.split('/')[1] ?? 128) })),

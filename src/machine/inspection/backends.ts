@@ -1,5 +1,6 @@
 /** Finds the other services of this server that an application uses. */
 import { statSync } from 'node:fs';
+import { lookUpAccounts } from '../../system/accounts.ts';
 import { answerOf } from '../../system/answer.ts';
 import { isEngine, isNameService } from '../observation/rules.ts';
 import { type Listener, readListeners } from '../listeners.ts';
@@ -59,9 +60,7 @@ export async function backendsOf({ units, users, pids, configuration, settled }:
     (one) => !isOwn(one.unit) && !isNameService(one.unit) && used.includes(placeOf(one)),
   );
   if (others.length === 0) return [];
-  const args = ['passwd', '--', ...users];
-  const accounts = users.length === 0 ? '' : await answerOf('getent', args, { notFound: 2 });
-  const numbers = Array.from(accounts.matchAll(/^[^:]*:[^:]*:(\d+)/gm), ([, uid]) => Number(uid));
+  const numbers = (await lookUpAccounts('user', users)).map(({ number }) => number);
   const scope = { dirs: [], skip: [], ignored: settled };
   const matters = (one: Listener): boolean =>
     one.pids.some((pid) => numbers.includes(orNull(() => statSync(`/proc/${pid}`).uid) ?? -1)) ||

@@ -4,6 +4,7 @@ import { trait } from '../../core/protection/traits.ts';
 import { groupFile, hostSystemd, showUnit, whyNoSystemd } from '../../checkers/systemctl.ts';
 import type { Trait } from '../../contract/protection.ts';
 import { type Reason, reason } from '../../messages/reason.ts';
+import { lookUpAccounts } from '../../system/accounts.ts';
 import { answerOf } from '../../system/answer.ts';
 import { readUnit, readUnits } from '../../system/units.ts';
 import { checksumOf } from './checksums.ts';
@@ -72,12 +73,11 @@ export async function inspectUnits(
     }
     const user = field('User');
     if (/^\d*$/.test(user) || field('DynamicUser') === 'yes') continue;
-    const entry = await answerOf('getent', ['passwd', user], { notFound: 2 });
-    if (entry === '') lacks.push(reason('HF-RISK-064', { unit, user }));
+    const [account] = await lookUpAccounts('user', [user]);
+    if (account === undefined) lacks.push(reason('HF-RISK-064', { unit, user }));
     // The numbers matter only as the owners of replicated files.
-    if (entry === '' || dirs.length === 0) continue;
-    const numbers = entry.split(':').slice(2, 4).join(':');
-    traits.push(trait('accountTrait', { user }, numbers));
+    if (account === undefined || dirs.length === 0) continue;
+    traits.push(trait('accountTrait', { user }, `${account.number}:${account.gid}`));
   }
   return { names, lacks, traits, commands, isDetached };
 }

@@ -1,18 +1,15 @@
 /** Tells how far a link or a setting counts that an unprivileged account can change. All calls block. */
 import { lstatSync, readlinkSync, type Stats } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { localAccounts } from '../../system/accounts.ts';
 import { isRootOnly, readRegular } from '../../system/safe-path.ts';
-import { leadsTo, orNull, textOf } from '../places.ts';
+import { leadsTo, orNull } from '../places.ts';
 import { stepsTo } from './learned.ts';
 
 export const linksMax = 40;
 const certificateMax = 1 << 18;
 
 const statOf = (path: string): Stats | null => orNull(() => lstatSync(path));
-const rowsOf = (file: string): string[][] =>
-  textOf(file)
-    .split('\n')
-    .map((line) => line.split(':'));
 
 /** Returns the owner of a path, or else of the nearest folder above it that is not root's. */
 export const controllerOf = (path: string): number | undefined =>
@@ -32,9 +29,9 @@ export function isGivenTo(uid: number | undefined, path: string): boolean {
   if (stat === null || !uid) return false;
   if (stat.uid === uid) return true;
   if (stat.gid === 0 || (stat.mode & 0o040) === 0) return false;
-  const [name, , , gid] = rowsOf('/etc/passwd').find((row) => row[2] === String(uid)) ?? [];
-  const [, , , members] = rowsOf('/etc/group').find((row) => row[2] === String(stat.gid)) ?? [];
-  return gid === String(stat.gid) || (members?.split(',') ?? []).some((one) => one === name);
+  const user = localAccounts('user').find(({ number }) => number === uid);
+  const group = localAccounts('group').find(({ number }) => number === stat.gid);
+  return user?.gid === stat.gid || (group?.members ?? []).some((one) => one === user?.name);
 }
 
 /** A key counts only if it is no secret anyway. */

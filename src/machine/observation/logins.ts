@@ -6,6 +6,7 @@ import {
   type Stock,
   stocksOf,
 } from '../../core/protection/needs.ts';
+import { localAccounts } from '../../system/accounts.ts';
 import { isWithin, textOf } from '../places.ts';
 import { type Entry, wasRead } from './usage.ts';
 
@@ -18,14 +19,11 @@ const namesMax = 1000;
 
 /** Returns the ordinary users whose homes or mailboxes are in these replicated directories. */
 export function residentsOf(dirs: readonly string[]) {
-  return textOf('/etc/passwd')
-    .split('\n')
-    .flatMap((line) => {
-      const [name = '', , number, , , home = ''] = line.split(':');
-      const isOrdinary = Number(number) >= 1000 && Number(number) < 60_000;
-      const places = [home, `/var/mail/${name}`].filter((path) => isWithin(path, dirs));
-      return isOrdinary && places.length > 0 ? { name, home, places } : [];
-    });
+  return localAccounts('user').flatMap(({ name, number, home }) => {
+    const isOrdinary = number >= 1000 && number < 60_000;
+    const places = [home, `/var/mail/${name}`].filter((path) => isWithin(path, dirs));
+    return isOrdinary && places.length > 0 ? { name, home, places } : [];
+  });
 }
 
 /** Returns the users who have a password here, and those of them whom the application needs. */
@@ -53,11 +51,11 @@ function sourceStocks(used: readonly Entry[]): Stock[] {
 /** An FTP server admits only users whose shell is listed. Packages add their own to that list. */
 function shellStocks(used: readonly Entry[]): Stock[] {
   const names = textOf(shells).match(/^\/\S+/gm) ?? [];
-  const accounts = wasRead(used, shells) ? textOf('/etc/passwd') : '';
+  const users = wasRead(used, shells) ? localAccounts('user') : [];
   return stocksOf(
     shellKind,
     names,
-    names.filter((name) => accounts.includes(`:${name}\n`)),
+    names.filter((name) => users.some(({ shell }) => shell === name)),
   );
 }
 

@@ -8,6 +8,7 @@ import {
   secureFunction,
 } from '../../module/script-security.ts';
 import { whyUnstartable } from '../../module/unstartable.ts';
+import { lookUpAccounts } from '../../system/accounts.ts';
 import { execute } from '../../system/spawn.ts';
 import { findKeepalivedUse, type KeepalivedUse, keepalivedUseText } from './keepalived-use.ts';
 import { readScriptSources, type ScriptSource } from './script-sources.ts';
@@ -71,7 +72,7 @@ async function obstacleOf(
 ): Promise<string | null> {
   const gid = user === null ? '0' : await shell('id -g -- "$1"', user, order);
   if (gid === '') return `there is no user ${user}`;
-  if (group !== null && (await shell('getent group -- "$1"', group, order)) === '')
+  if (group !== null && (await lookUpAccounts('group', [group], { timeout: 0 })).length === 0)
     return `there is no group ${group}`;
   if (program === null) return null;
   const found = program.includes('/') ? program : await shell('command -v -- "$1"', program, order);
