@@ -1,7 +1,7 @@
 /** Reads a bounded sample of a directory, which may be huge. */
-import { lstatSync, opendirSync } from 'node:fs';
-import { join } from 'node:path';
+import { lstatSync } from 'node:fs';
 import { safeRealPath } from '../system/safe-path.ts';
+import { walk } from '../system/walk.ts';
 import { orNull, textOf } from './places.ts';
 
 const limits = { entries: 2000, inFolder: 200, bytes: 1 << 18 };
@@ -11,18 +11,12 @@ export const isTransient = (path: string): boolean =>
 
 /** Lists a sample of the files below a path, those nearest to it first. */
 export function* filesBelow(root: string) {
-  const paths = [root];
-  for (const path of paths) {
-    const stat = orNull(() => lstatSync(path));
+  const top = orNull(() => lstatSync(root));
+  if (top?.isFile()) yield { path: root, stat: top };
+  for (const { path, entry, enter } of walk(top?.isDirectory() ? [root] : [], limits)) {
+    const stat = entry.isFile() ? orNull(() => lstatSync(path)) : null;
     if (stat?.isFile()) yield { path, stat };
-    if (!stat?.isDirectory() || isTransient(path.slice(root.length))) continue;
-    orNull(() => {
-      const folder = opendirSync(path);
-      const end = Math.min(limits.entries, paths.length + limits.inFolder);
-      for (let one; paths.length < end && (one = folder.readSync()); )
-        paths.push(join(path, one.name));
-      folder.closeSync();
-    });
+    else if (!isTransient(path.slice(root.length))) enter();
   }
 }
 

@@ -1,5 +1,5 @@
 /** Finds what the system knows to belong to an application: by its packages, and by its users. */
-import { type Stats, lstatSync, readdirSync } from 'node:fs';
+import { type Stats, lstatSync } from 'node:fs';
 import { dirname } from 'node:path';
 import {
   isDisposable,
@@ -12,6 +12,7 @@ import {
 } from '../machine/places.ts';
 import { Packages, plainName } from '../machine/observation/packages.ts';
 import { isCommonFolder, isIdentity, isOfSystem } from '../machine/observation/rules.ts';
+import { walk, type WalkEntry, type WalkOptions } from '../system/walk.ts';
 import { accountsOf, type Unit, unique } from './commands.ts';
 
 export const sitePlaces = ['/var/www', '/srv'];
@@ -23,7 +24,11 @@ export const dataPlaces = [
 ];
 const depthMax = 5;
 /** So many directories are searched below each child of a place. Observation finds the rest. */
-const foldersMax = 500;
+const limits: WalkOptions = {
+  entries: 1000,
+  inFolder: 500,
+  costOf: (entry) => Number(entry.isDirectory()),
+};
 
 export const isOfServer = (path: string): boolean => isIdentity(path) || isOfSystem(path);
 
@@ -57,24 +62,22 @@ export function packagedConfiguration(files: readonly string[], dpkg = new Packa
 function search(places: readonly string[], matches: (stat: Stats, path: string) => boolean) {
   const mounts = readMounts();
   const isLocal = (path: string): boolean => !needsNoCopy(typeAt(mounts, path));
-  const below = (folder: string): string[] =>
-    (orNull(() => readdirSync(folder, { withFileTypes: true })) ?? [])
-      .filter((entry) => entry.isDirectory())
-      .slice(0, foldersMax)
-      .map(({ name }) => `${folder}/${name}`)
-      .filter((path) => !isDisposable(path) && !isOfServer(path) && isLocal(path));
   const found: string[] = [];
-  for (const top of places.filter(isLocal).flatMap(below)) {
-    const queue = [{ path: top, depth: 1 }];
-    for (const { path, depth } of queue) {
-      const stat = orNull(() => lstatSync(path));
-      if (stat === null) continue;
-      if (!isCommonFolder(path) && matches(stat, path)) found.push(path);
-      // Behind a directory that only root may enter, as in containers, numbers mean other users.
-      else if (depth < depthMax && queue.length < foldersMax && (stat.mode & 0o011) !== 0) {
-        queue.push(...below(path).map((inner) => ({ path: inner, depth: depth + 1 })));
-      }
-    }
+  /** Notes a directory that matches, and returns whether the search goes on below it. */
+  const visit = ({ path, entry }: WalkEntry): boolean => {
+    if (!entry.isDirectory() || isDisposable(path) || isOfServer(path) || !isLocal(path))
+      return false;
+    const stat = orNull(() => lstatSync(path));
+    if (stat === null) return false;
+    const isMatch = !isCommonFolder(path) && matches(stat, path);
+    if (isMatch) found.push(path);
+    // Behind a directory that only root may enter, as in containers, numbers mean other users.
+    return !isMatch && (stat.mode & 0o011) !== 0;
+  };
+  for (const top of places.filter(isLocal).flatMap((place) => [...walk([place], limits)])) {
+    if (!visit(top)) continue;
+    for (const one of walk([top.path], limits))
+      if (visit(one) && one.depth + 1 < depthMax) one.enter();
   }
   return found;
 }

@@ -2,11 +2,12 @@
  * Finds symbolic links that leave the replicated directories. The secondary searches for them: it has the same links as
  * the primary, and reads them without the replication engine, for which clients wait.
  */
-import { lstatSync, opendirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { constants, setPriority } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import type { SkipPattern } from '../../config/model.ts';
 import { posixRegex } from '../../config/posix.ts';
+import { walk } from '../../system/walk.ts';
 import {
   isDisposable,
   isWithin,
@@ -78,25 +79,18 @@ export function findLinks(scope: Scope, known: readonly string[], entriesMax: nu
     if (escape !== null) found.set(link, escape);
   };
   known.forEach(check);
-  const folders = [...scope.dirs];
-  let left = entriesMax;
   let isComplete = true;
-  for (const folder of folders) {
-    const stream = left > 0 ? orNull(() => opendirSync(folder, { bufferSize: 256 })) : null;
-    if (stream === null) continue;
-    const floor = Math.max(0, left - entriesMax / 10);
+  const entries = walk(scope.dirs, {
+    entries: entriesMax,
+    inFolder: entriesMax / 10,
     // Opening a directory, or following a link, takes about as long as reading ten entries.
-    for (left -= 10; left > floor; left--) {
-      const entry = orNull(() => stream.readSync());
-      if (entry === null) break;
-      const path = `${folder}/${entry.name}`;
-      if (entry.isDirectory() && !points.has(path) && !isLeftOut(scope, path)) folders.push(path);
-      if (!entry.isSymbolicLink()) continue;
-      check(path);
-      left -= 10;
-    }
-    isComplete &&= left > floor;
-    stream.closeSync();
+    openCost: 10,
+    costOf: (entry) => (entry.isSymbolicLink() ? 11 : 1),
+    onLimit: () => (isComplete = false),
+  });
+  for (const { path, entry, enter } of entries) {
+    if (entry.isSymbolicLink()) check(path);
+    else if (entry.isDirectory() && !points.has(path) && !isLeftOut(scope, path)) enter();
   }
   return { escapes: [...found.values()], isComplete };
 }
