@@ -1,6 +1,7 @@
 /** Decides when the latest backup is due for a rehearsal, and when its lack is worth an alert. */
 import { duration } from '../config/values.ts';
 import type { BackupProof, BackupStatus } from '../contract/backup.ts';
+import { hasElapsed } from '../core/schedule.ts';
 
 const retryMs = 3600_000;
 
@@ -15,8 +16,7 @@ export function isProofDue(status: BackupStatus, nowMs: number): boolean {
     return false;
   if (lastProof === null) return true;
   const isSettled = lastProof.outcome === 'passed' || isUnconfined(lastProof);
-  // A proof from the future must not put off all others.
-  return Math.abs(nowMs - lastProof.endedWallMs) >= (isSettled ? everyMs : retryAfterMs(everyMs));
+  return hasElapsed(isSettled ? everyMs : retryAfterMs(everyMs), lastProof.endedWallMs, nowMs);
 }
 
 /** An interruption says nothing about a backup, so it must not hide a failure. */

@@ -1,17 +1,15 @@
 /** Decides when a backup is due, and when it has been missed. */
 import type { Backup, BackupFailure } from '../contract/backup.ts';
+import { ageMs, hasElapsed } from '../core/schedule.ts';
 import type { BackupRecord } from './record.ts';
 
 const minuteMs = 60_000;
 const dayMs = 1440 * minuteMs;
 const retryMs = 5 * minuteMs;
 
-/** A time in the future counts like one in the past, or a wrong clock would stop all backups. */
-const distance = (wallMs: number, nowMs: number): number => Math.abs(nowMs - wallMs);
-
 /** After the adoption of a repository, people get a whole interval to restore from it. */
 function waitedMs({ facts: { latest }, sinceWallMs }: BackupRecord, nowMs: number): number {
-  return Math.min(distance(sinceWallMs, nowMs), distance(latest?.wallMs ?? sinceWallMs, nowMs));
+  return Math.min(ageMs(sinceWallMs, nowMs), ageMs(latest?.wallMs ?? sinceWallMs, nowMs));
 }
 
 /** A directory that was added since the latest backup does not wait for a whole interval. */
@@ -24,7 +22,7 @@ export function intervalAfter(latest: Backup, dirs: readonly string[], everyMs: 
 export function isDue(record: BackupRecord, everyMs: number, node: string, nowMs: number): boolean {
   const { latest, failure } = record.facts;
   if (failure === null) return latest === null || waitedMs(record, nowMs) >= everyMs;
-  return failure.node !== node || distance(failure.wallMs, nowMs) >= Math.min(everyMs, retryMs);
+  return failure.node !== node || hasElapsed(Math.min(everyMs, retryMs), failure.wallMs, nowMs);
 }
 
 /** A backup may be late by half an interval, and by an hour at most. */
@@ -38,11 +36,11 @@ export function mayStillRun(record: BackupRecord, everyMs: number, nowMs: number
 }
 
 export const isPruneDue = ({ facts, sinceWallMs }: BackupRecord, nowMs: number): boolean =>
-  distance(facts.prunedWallMs ?? sinceWallMs, nowMs) >= dayMs;
+  hasElapsed(dayMs, facts.prunedWallMs ?? sinceWallMs, nowMs);
 
 /** Returns why the repository keeps growing. Every reader locks it, so a lock counts after a day. */
 export function retentionFailure({ facts }: BackupRecord, nowMs: number): BackupFailure | null {
   const counts = (one: BackupFailure | null): boolean =>
-    one !== null && (one.error.code !== 'HF-BACKUP-206' || distance(one.wallMs, nowMs) >= dayMs);
+    one !== null && (one.error.code !== 'HF-BACKUP-206' || hasElapsed(dayMs, one.wallMs, nowMs));
   return [facts.forgetFailure, facts.pruneFailure].find(counts) ?? null;
 }

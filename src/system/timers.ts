@@ -16,3 +16,8 @@ export function after(ms: number, call: () => void, { ref = true } = {}): () => 
   wait(ms);
   return () => clearTimeout(timer);
 }
+
+/** Calls `check` now, and again `pauseMs` after each call has ended. It must not reject. */
+export function poll(check: () => Promise<void>, pauseMs: number): void {
+  void check().then(() => setTimeout(poll, pauseMs, check, pauseMs).unref());
+}

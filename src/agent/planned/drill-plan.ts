@@ -2,6 +2,7 @@
 import { duration } from '../../config/values.ts';
 import type { ModuleStatus } from '../../contract/agent.ts';
 import type { DrillReport } from '../../contract/protection.ts';
+import { hasElapsed } from '../../core/schedule.ts';
 import { HoldfastError } from '../../errors.ts';
 import { restartOf, type Server, serves } from '../upgrade/restart-plan.ts';
 
@@ -81,6 +82,6 @@ export function isDue(
       one.kind === 'rehearsal' &&
       one.node === node &&
       one.outcome !== 'interrupted' &&
-      Math.abs(wallMs - one.endedWallMs) < everyMs,
+      !hasElapsed(everyMs, one.endedWallMs, wallMs),
   );
 }

@@ -4,10 +4,12 @@ import type { Preview } from '../../contract/answers/operation.ts';
 import type { DrillCommands, ExplainedDrill } from '../../contract/planned-work.ts';
 import type { DrillReport } from '../../contract/protection.ts';
 import { isSameSetup } from '../../core/protection/proof.ts';
+import { RestPeriods } from '../../core/schedule.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { reasonOfError } from '../../messages/explain.ts';
 import { asReason, reason } from '../../messages/reason.ts';
 import { within } from '../../system/time-limit.ts';
+import { poll } from '../../system/timers.ts';
 import type { Entry } from '../installed/active-config.ts';
 import { followerObstacle } from '../dependencies/plan.ts';
 import type { Proofs } from '../drill/proofs.ts';
@@ -46,7 +48,7 @@ export class Drills implements DrillCommands {
   readonly #ports: DrillPorts;
   /** A module that is uninstalled loses its entry, and with it its reports. */
   readonly #stores = new WeakMap<Entry, Promise<DrillReports>>();
-  readonly #restsSinceMs = new WeakMap<Entry, number>();
+  readonly #rests = new RestPeriods<Entry>(restMs);
   readonly #hasFetched = new WeakSet<Entry>();
   /** The rehearsals that nobody has ordered, and that give way to one that somebody has. */
   readonly #automatic = new Map<string, { abort: AbortController; ended(): Promise<unknown> }>();
@@ -66,10 +68,7 @@ export class Drills implements DrillCommands {
         )
         .catch((error: unknown) => this.#ports.record(module, messageOf(error)));
     }
-    const timer = setTimeout(
-      () => void this.#look().then(() => timer.refresh()),
-      scheduleMs,
-    ).unref();
+    setTimeout(() => poll(() => this.#look(), scheduleMs), scheduleMs).unref();
   }
 
   async preview(module: string): Promise<Preview> {
@@ -341,11 +340,9 @@ export class Drills implements DrillCommands {
     const status = ownStatus(this.#ports, module);
     const rests = isStandby(status) && !status.maintenance && status.activity === undefined;
     if (needsProof || everyMs === null) return rests ? this.#rehearseUnasked(module) : undefined;
-    const sinceMs = (rests ? this.#restsSinceMs.get(entry) : null) ?? nowMs();
-    this.#restsSinceMs.set(entry, sinceMs);
-    if (nowMs() - sinceMs < Math.min(restMs, everyMs / 4)) return;
+    if (!this.#rests.allows(entry, rests, everyMs, nowMs())) return;
     if (!isDue((await this.#store(module)).all, agent.node, everyMs, Date.now())) return;
-    this.#restsSinceMs.delete(entry);
+    this.#rests.restart(entry);
     await this.#rehearseUnasked(module);
   }
 

@@ -1,4 +1,5 @@
 /** Decides whether a server has shown that it can run a mirror's application as it is now. */
+import { hasElapsed } from '../schedule.ts';
 
 /** What a proof holds for. */
 export interface Setup {
@@ -36,7 +37,7 @@ export function needsRehearsal(
   wallMs: number,
 ): boolean {
   if (proof === null || proof.isUntried || !isSameSetup(proof.setup, setup)) return true;
-  return everyMs !== null && Math.abs(wallMs - proof.wallMs) >= everyMs;
+  return everyMs !== null && hasElapsed(everyMs, proof.wallMs, wallMs);
 }
 
 /** Returns the pause after so many rehearsals of one setup that have not passed. */

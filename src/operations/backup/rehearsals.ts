@@ -3,6 +3,7 @@ import type { Repository } from '../../backup/repository.ts';
 import { removeAbandoned } from '../../backup/scratch.ts';
 import { listBackups } from '../../backup/snapshots.ts';
 import { type Backup, type BackupProof, shortId } from '../../contract/backup.ts';
+import { RestPeriods } from '../../core/schedule.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
 import { Turns } from '../../system/keyed-queue.ts';
 import { drillOf } from '../../agent/drill/settings.ts';
@@ -16,7 +17,6 @@ type Result = Pick<Started, 'outcome' | 'recoveryMs' | 'error'> & { readonly bac
 const lookMs = 100;
 /** A scheduled rehearsal waits until the secondary has been at rest for this long. */
 const restMs = 60_000;
-const sweepMs = 60_000;
 const stallMs = 3600_000;
 /** The time that a takeover gets before the extracted files are removed. */
 const lingerMs = 5000;
@@ -36,7 +36,7 @@ export class BackupRehearsals {
   readonly #isStandby: (module: string) => boolean;
   /** A server has room for one extracted backup at a time. */
   readonly #turns = new Turns(Infinity);
-  readonly #notBeforeMs = new WeakMap<BackupState, number>();
+  readonly #rests = new RestPeriods<BackupState>(restMs);
   #pending = 0;
 
   constructor(ports: BackupPorts, isStandby: (module: string) => boolean) {
@@ -44,14 +44,13 @@ export class BackupRehearsals {
     this.#isStandby = isStandby;
   }
 
-  /** Keeps removing what killed commands and former agents have extracted. */
+  /** Removes what killed commands and former agents have extracted. */
   async sweep(): Promise<void> {
     const { paths, table } = this.#ports;
     const dirs = [...table].flatMap(([, { hosted }]) =>
       hosted?.config.backup ? scratchOf(paths, hosted.config) : [],
     );
     for (const dir of new Set([paths.state, ...dirs])) await removeAbandoned(dir);
-    setTimeout(() => void this.sweep(), sweepMs).unref();
   }
 
   /** Resolves with the proof, whatever its outcome. Rejects with HF-BACKUP-304 or -318. */
@@ -69,11 +68,10 @@ export class BackupRehearsals {
       this.#isStandby(module) &&
       table.operations.activityOf(module) === undefined &&
       !table.hosted(module).status().maintenance;
-    if (!rests || !this.#notBeforeMs.has(state)) this.#putOff(state, Math.min(restMs, everyMs / 4));
-    if (this.#pending > 0 || performance.now() < (this.#notBeforeMs.get(state) ?? 0)) return;
+    if (!this.#rests.allows(state, rests, everyMs, performance.now()) || this.#pending > 0) return;
     if (!isProofDue(state.status(), Date.now())) return;
     // Not every attempt leaves a proof.
-    this.#putOff(state, retryAfterMs(everyMs));
+    this.#rests.putOff(state, retryAfterMs(everyMs), performance.now());
     this.run(state).catch((error: unknown) =>
       record(module, `the rehearsal of a backup did not begin: ${messageOf(error)}`),
     );
@@ -87,10 +85,6 @@ export class BackupRehearsals {
 
   #isFit(module: string): boolean {
     return drillOf(this.#ports.table.hosted(module).config) !== undefined;
-  }
-
-  #putOff(state: BackupState, ms: number): void {
-    this.#notBeforeMs.set(state, performance.now() + ms);
   }
 
   async #prove(state: BackupState): Promise<BackupProof> {

@@ -10,6 +10,7 @@ import { alertId } from '../../messages/alert-ids.ts';
 import { Turns } from '../../system/keyed-queue.ts';
 import type { Entry } from '../../agent/installed/active-config.ts';
 import { unordered } from '../../agent/journal/order-context.ts';
+import { poll } from '../../system/timers.ts';
 import { BackupJob } from './job.ts';
 import { type BackupPorts, type BackupStep, pairOf, type StepAnswers } from './ports.ts';
 import { continued } from '../../backup/record.ts';
@@ -32,6 +33,7 @@ interface Opened {
 }
 
 const lookMs = 1000;
+const sweepMs = 60_000;
 /** The time that a takeover gets before the remains of the backup that it has ended are removed. */
 const settleMs = 5000;
 const alertNames = ['backupMissed', 'backupFailed', 'backupRetention', 'backupProof'] as const;
@@ -54,10 +56,8 @@ export class Backups {
 
   /** Call this once the modules are loaded. */
   start(): void {
-    const look = () => void this.look().then(() => timer.refresh());
-    const timer = setTimeout(look, lookMs).unref();
-    look();
-    void this.#rehearsals.sweep();
+    poll(() => this.look(), lookMs);
+    poll(() => this.#rehearsals.sweep(), sweepMs);
   }
 
   /** Rejects with HF-BACKUP-201 if the module has no repository, as the other methods do. */

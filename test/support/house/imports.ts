@@ -32,7 +32,7 @@ export const directions: Readonly<Record<string, readonly string[]>> = {
   provider: ['config', ...leafs],
   machine: belowMachine,
   sync: ['machine', 'module', ...engines],
-  backup: ['sync', 'machine', 'module', ...engines],
+  backup: ['core', 'sync', 'machine', 'module', ...engines],
   client: ['config', 'contract', ...leafs],
   agent: belowAgent,
   cluster: belowApi,

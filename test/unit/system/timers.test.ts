@@ -1,9 +1,9 @@
-/** Tests delays that are longer than a timer of Node.js. */
+/** Tests polling, and delays that are longer than a timer of Node.js. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemTimers } from '../../../src/checkers/poll.ts';
-import { after, timerMs } from '../../../src/system/timers.ts';
+import { after, poll, timerMs } from '../../../src/system/timers.ts';
 
 const yearMs = 365 * 86_400_000;
 
@@ -24,4 +24,18 @@ test('a delay of a year ends on time, and can be cancelled until then', (t) => {
   cancel();
   t.mock.timers.tick(1);
   assert.equal(call.mock.callCount(), 1);
+});
+
+test('polling begins at once, and pauses only after a check has ended', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const ends: (() => void)[] = [];
+  poll(() => new Promise((resolve) => ends.push(resolve)), 100);
+  t.mock.timers.tick(1000);
+  assert.equal(ends.length, 1);
+  ends[0]?.();
+  await new Promise(setImmediate);
+  t.mock.timers.tick(99);
+  assert.equal(ends.length, 1);
+  t.mock.timers.tick(1);
+  assert.equal(ends.length, 2);
 });
