@@ -127,7 +127,8 @@ const others: Readonly<Record<string, string>> = {
 
 /** These use the helpers of the tests, which a package does not contain. */
 const isMissing = (name: string): boolean =>
-  ['faults', 'guest-move', 'rest'].includes(name) && !existsSync(join(packageRoot, 'dist/test'));
+  ['dead-port', 'faults', 'guest-move', 'rest', 'routed-farm'].includes(name) &&
+  !existsSync(join(packageRoot, 'dist/test'));
 
 function list(): string {
   const questions = Object.entries(benches).map(([name, { question }]) => [name, question]);
