@@ -127,8 +127,13 @@ const others: Readonly<Record<string, string>> = {
 
 /** These use the helpers of the tests, which a package does not contain. */
 const isMissing = (name: string): boolean =>
-  ['dead-port', 'faults', 'guest-move', 'rest', 'routed-farm'].includes(name) &&
-  !existsSync(join(packageRoot, 'dist/test'));
+  ['faults', 'guest-move', 'rest'].includes(name) && !existsSync(join(packageRoot, 'dist/test'));
+
+/** Others use only a few of those helpers. The Debian package bundles them, but the npm archive does not. */
+function unlessOfTests(error: NodeJS.ErrnoException): null {
+  if (error.code === 'ERR_MODULE_NOT_FOUND' && error.message.includes('/dist/test/')) return null;
+  throw error;
+}
 
 function list(): string {
   const questions = Object.entries(benches).map(([name, { question }]) => [name, question]);
@@ -158,14 +163,14 @@ async function main([name, ...args]: readonly string[]): Promise<number> {
     process.stderr.write(`there is no bench "${name}"; there are:\n${list()}`);
     return 2;
   }
-  if (isMissing(name)) {
+  const loaded = isMissing(name) ? null : await entry.load().catch(unlessOfTests);
+  if (loaded === null) {
     process.stderr.write(
       `the bench "${name}" is made of tests, so it needs a checkout of the sources\n`,
     );
     return 2;
   }
-  const { bench } = await entry.load();
-  await runBench(bench, args);
+  await runBench(loaded.bench, args);
   return 0;
 }
 
