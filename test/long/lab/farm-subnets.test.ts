@@ -1,15 +1,15 @@
 /** Tests which of 1,000 connections survive when a router with ECMP spreads them anew. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { allBut, everyone, RoutedFarm } from '../../support/lab/routed-farm.ts';
-import { onAll, patientTiming, skip } from '../../support/lab/support.ts';
+import { allBut, everyone, patientSite, RoutedFarm } from '../../support/lab/routed-farm.ts';
+import { onAll, skip } from '../../support/lab/support.ts';
 
 for (const daemon of ['bird', 'frr'] as const) {
   const name = `with ${daemon}, only the connections of a dead server break`;
   test(name, { skip, timeout: 300_000 }, async (t) => {
     const farm = await RoutedFarm.up({
+      ...patientSite,
       daemon,
-      timing: patientTiming,
       lab: { offloads: daemon === 'frr' },
     });
     t.after(() => farm.lab.down());

@@ -1,8 +1,8 @@
 /** Tests what a farm does and reports when its tunnel fails. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { allBut, everyone, RoutedFarm } from '../../support/lab/routed-farm.ts';
-import { eventually, everybody, onAll, patientTiming, skip } from '../../support/lab/support.ts';
+import { allBut, everyone, patientSite, RoutedFarm } from '../../support/lab/routed-farm.ts';
+import { eventually, everybody, onAll, skip } from '../../support/lab/support.ts';
 
 const unharmed = { broken: 0, displaced: 0, orphans: 0 };
 
@@ -10,7 +10,7 @@ test('a tunnel that fails is reported, and keeps a server out', {
   skip,
   timeout: 300_000,
 }, async (t) => {
-  const farm = await RoutedFarm.up({ timing: patientTiming, lab: { lans: 2 } });
+  const farm = await RoutedFarm.up({ ...patientSite, lab: { lans: 2 } });
   const { lab, cluster } = farm;
   t.after(() => lab.down());
   const s4 = lab.host('s4');

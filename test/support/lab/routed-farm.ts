@@ -5,7 +5,7 @@ import { type ClusterTiming, LabCluster } from '../../../src/lab/cluster.ts';
 import { Lab, type LabOptions } from '../../../src/lab/lab.ts';
 import { LabRouting } from '../../../src/lab/routing.ts';
 import { firstLine, toolPath } from '../../../src/lab/tool.ts';
-import { eventually, everybody, onAll } from './support.ts';
+import { eventually, everybody, onAll, patientTiming } from './support.ts';
 
 export const everyone = ['s1', 's2', 's3', 's4'];
 export const allBut = (name: string): string[] => everyone.filter((other) => other !== name);
@@ -16,7 +16,11 @@ interface SiteOptions {
   readonly daemon?: Daemon;
   readonly lab?: LabOptions;
   readonly timing?: ClusterTiming;
+  readonly bfdIntervalMs?: number;
 }
+
+/** BFD must bear the same stalls as the heartbeats. By default, one of 200 ms may end the BGP sessions. */
+export const patientSite = { timing: patientTiming, bfdIntervalMs: 500 } as const;
 
 /** What an event has done to lasting connections. */
 export interface Harm {
