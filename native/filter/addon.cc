@@ -199,7 +199,7 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     return result;
   }
 
-  /* (config: Uint8Array, halfOpenOnly?: boolean) => Promise<Uint8Array[]>, one map per table. */
+  /* (config: Uint8Array, halfOpenOnly?, closingOnly?) => Promise<Uint8Array[]>, one per table. */
   Napi::Value sockets(const Napi::CallbackInfo& call) {
     auto config = bytes_of(call[0]);
     if (config.size() != sizeof(farm_config)) return fail(call.Env(), "wrong size");
@@ -213,7 +213,9 @@ class FilterHandle : public Napi::ObjectWrap<FilterHandle> {
     }
     SessionMemory sessions =
         open_sessions(filter_->object(), *reinterpret_cast<const farm_config*>(config.data()));
-    const auto which = call[1].ToBoolean() ? WhichSockets::half_open : WhichSockets::all;
+    WhichSockets which = WhichSockets::all;
+    if (call[1].ToBoolean()) which = WhichSockets::half_open;
+    if (call[2].ToBoolean()) which = WhichSockets::closing;
     auto* walk = new SocketWalk(call.Env(), std::move(socket), std::move(conntrack),
                                 std::move(sessions), config, which);
     Napi::Promise promise = walk->promise();

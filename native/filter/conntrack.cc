@@ -45,6 +45,8 @@ bool read(Bytes list, std::initializer_list<int> path, T* value) {
 }
 
 bool counts(Bytes entry, WhichSockets which) {
+  /* The socket of a container has ended with it, so nothing is left to deliver. */
+  if (which == WhichSockets::closing) return false;
   uint8_t state = 0;
   if (!read(entry, {CTA_PROTOINFO, CTA_PROTOINFO_TCP, CTA_PROTOINFO_TCP_STATE}, &state)) {
     return false;

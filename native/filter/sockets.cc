@@ -33,6 +33,12 @@ constexpr unsigned every_state = (1u << (tcp_new_syn_recv + 1)) - 2;
 constexpr unsigned open_states =
     every_state & ~(1u << TCP_LISTEN) & ~(1u << TCP_CLOSE) & ~(1u << TCP_TIME_WAIT);
 constexpr unsigned half_open_states = 1u << TCP_SYN_RECV | 1u << tcp_new_syn_recv;
+constexpr unsigned closing_states = 1u << TCP_FIN_WAIT1 | 1u << TCP_CLOSING | 1u << TCP_LAST_ACK;
+
+unsigned states_of(WhichSockets which) {
+  if (which == WhichSockets::all) return open_states;
+  return which == WhichSockets::half_open ? half_open_states : closing_states;
+}
 
 bool is_v4_mapped(const uint32_t* a) {
   return a[0] == 0 && a[1] == 0 && a[2] == htonl(0xffff);
@@ -123,7 +129,7 @@ bool mark_socket(const farm_config& config, const DiagSocket& socket,
 
 bool walk_sockets(int socket, const farm_config& config, WhichSockets which,
                   std::vector<BucketMap>* maps, std::string* why) {
-  const unsigned states = which == WhichSockets::all ? open_states : half_open_states;
+  const unsigned states = states_of(which);
   maps->assign(config.table_count, BucketMap(bucket_map_bytes, 0));
   for (uint8_t family : {uint8_t{AF_INET}, uint8_t{AF_INET6}}) {
     if (int error = walk_family(socket, family, states, config, maps)) {

@@ -19,8 +19,11 @@ inline constexpr size_t bucket_map_bytes = FARM_BUCKETS / 8;
 /** Opens a sock_diag socket in the network namespace of the calling thread. */
 Fd open_sock_diag(std::string* why);
 
-/** The sockets that a walk considers: all of them, or those whose handshake is not complete. */
-enum class WhichSockets : uint8_t { all, half_open };
+/**
+ * The sockets that a walk considers: all of them, those whose handshake is not complete, or those
+ * that were closed here and whose end the client has not acknowledged yet.
+ */
+enum class WhichSockets : uint8_t { all, half_open, closing };
 
 /**
  * Goes through the TCP sockets (IPv4 and IPv6) and marks the bucket of each one whose local address

@@ -179,8 +179,11 @@ export interface Filter {
   detach(): void;
 }
 
-/** `halfOpen` selects only TCP connections whose handshake is not complete. The default is `all`. */
-export type WhichSockets = 'all' | 'halfOpen';
+/**
+ * `halfOpen` selects only TCP connections whose handshake is not complete, and `closing` those that were closed here
+ * and whose end the client has not acknowledged yet. The default is `all`.
+ */
+export type WhichSockets = 'all' | 'halfOpen' | 'closing';
 
 export interface OpenFilterOptions {
   readonly device: string;
@@ -206,7 +209,7 @@ export interface NativeFilter {
   commit(config: Uint8Array): number;
   counters(): Float64Array;
   claim(vip: number): { readonly atMs: number; readonly mac: readonly number[] } | null;
-  sockets(config: Uint8Array, halfOpenOnly?: boolean): Promise<Uint8Array[]>;
+  sockets(config: Uint8Array, halfOpenOnly?: boolean, closingOnly?: boolean): Promise<Uint8Array[]>;
   detach(): void;
   testRun(
     program: 'xdp' | 'tc' | 'host' | 'egress',
@@ -336,7 +339,7 @@ class FilterImpl implements Filter {
   async socketBuckets(config: FilterConfig, which?: WhichSockets): Promise<readonly Uint8Array[]> {
     const packed = packConfig(config);
     try {
-      return await this.#native.sockets(packed, which === 'halfOpen');
+      return await this.#native.sockets(packed, which === 'halfOpen', which === 'closing');
     } catch (error) {
       throw new HoldfastError('HF-NATIVE-013', { reason: messageOf(error) }, null, error);
     }

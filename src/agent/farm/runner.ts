@@ -21,6 +21,7 @@ import { silentTables } from '../../core/farm/filter-table.ts';
 import { snapshotOf, speakerOf } from '../../core/farm/member.ts';
 import { farmDeadline, farmInit, farmStep, type FarmState } from '../../core/farm/machine.ts';
 import { HoldfastError, messageOf } from '../../errors.ts';
+import type { WhichSockets } from '../../native/filter.ts';
 import { timerMs } from '../../system/timers.ts';
 import { resetAddrsOf, resetClients, type ResetPorts } from '../connections/reset.ts';
 import type { FarmDevice, PartRule, PartVip } from '../network/device.ts';
@@ -495,9 +496,18 @@ export class Farm {
   }
 
   /** Returns true if this node has answered a client's SYN and is still waiting for its ACK. */
-  async hasHalfOpen(): Promise<boolean> {
+  hasHalfOpen(): Promise<boolean> {
+    return this.#hasSockets('halfOpen');
+  }
+
+  /** Returns true if the kernel is still sending what the application wrote before it closed a connection. */
+  hasClosing(): Promise<boolean> {
+    return this.#hasSockets('closing');
+  }
+
+  async #hasSockets(which: WhichSockets): Promise<boolean> {
     const maps = await Promise.all(
-      this.#places.map(({ device }) => device.socketBuckets(this.#config.name, 'halfOpen')),
+      this.#places.map(({ device }) => device.socketBuckets(this.#config.name, which)),
     );
     return !isEmpty(maps.flat());
   }

@@ -30,6 +30,7 @@ import { type Farm, type Orders, ordersOf } from '../farm/runner.ts';
 import { FloatFarm } from '../float/runner.ts';
 import { groupsOf } from '../farm/filter-rules.ts';
 import { Handshakes } from '../farm/handshakes.ts';
+import { linger, lingerMs } from '../farm/linger.ts';
 import { checkStopped, heldAlert, type Hosted, triesStatus } from '../hosted-module.ts';
 import type { LightAddresses } from '../light/addresses.ts';
 import { type Intake, neededAddrsOf } from '../policy/offers.ts';
@@ -292,8 +293,13 @@ export class HostedModule implements Hosted {
     // The agent may end, or the module be removed, as soon as it has stopped.
     const told = this.#state.phase === 'poststop' ? this.#ports.notified?.() : undefined;
     if (told) return void atMost(notifyMs, told).then(() => this.#dispatch(event));
-    // The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever.
     const { phase, after } = this.#state;
+    // A restart keeps the virtual IPs, and a script that failed or was cancelled has not finished its clients.
+    if (phase === 'stopping' && after !== 'restart' && event.ok && this.#farm?.isHolding()) {
+      const sent = linger(this.#farm, this.#ports.nowMs);
+      return void atMost(lingerMs, sent).then(() => this.#dispatch(event));
+    }
+    // The virtual IPs go after the forced stop script. Clients that are still connected then would wait forever.
     const isLast = phase === 'forcing' && after !== 'restart' && !this.#abandoned;
     const addresses = this.#farm ?? this.#addresses;
     if (!isLast || addresses === null) return this.#dispatch(event);

@@ -1,6 +1,7 @@
 /**
  * Tests a farm server that stops while connections are half open, as they are when packets of a
- * handshake are lost or slow. The application cannot see these connections.
+ * handshake are lost or slow, or while its last answers are still on their way. The application
+ * cannot see these connections.
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -51,17 +52,38 @@ describe('a server that stops', { skip, timeout: 180_000 }, () => {
        add chain inet acks out { type filter hook output priority 0; }
        add rule inet acks out tcp dport ${port} tcp flags & syn == 0 drop`,
     ]);
-    const address = [farm.vip(way.mode, way.family), String(port)];
-    const { child } = await clients.spawn([process.execPath, '-e', lateClient, ...address]);
-    const { stdin, stdout } = child;
+    const ask = await connected(way);
+    return async () => {
+      await clients.exec(['nft', 'delete table inet acks']);
+      return ask();
+    };
+  }
+
+  /** Makes connections. The function that is returned sends the requests, and resolves with the outcomes. */
+  async function connected(way: Way): Promise<() => Promise<string>> {
+    const address = [farm.vip(way.mode, way.family), String(farm.port(way.mode, 'spread', 'tcp'))];
+    const argv = [process.execPath, '-e', lateClient, ...address];
+    const { stdin, stdout } = (await farm.host('clients').spawn(argv)).child;
     assert.ok(stdin !== null && stdout !== null);
     await once(stdout, 'data');
     const outcomes = text(stdout);
     return async () => {
-      await clients.exec(['nft', 'delete table inet acks']);
       stdin.end();
       return (await outcomes).trim();
     };
+  }
+
+  /** Lets the clients lose all that a farm sends them, for the time given. */
+  async function loseAnswers(way: Way, time: string): Promise<void> {
+    await farm.host('clients').exec([
+      'nft',
+      `flush ruleset
+       add table inet answers
+       add set inet answers ports { type inet_service; flags timeout; }
+       add element inet answers ports { ${farm.port(way.mode, 'spread', 'tcp')} timeout ${time} }
+       add chain inet answers in { type filter hook input priority 0; }
+       add rule inet answers in tcp sport @ports drop`,
+    ]);
   }
 
   for (const way of waysOf()) {
@@ -73,7 +95,26 @@ describe('a server that stops', { skip, timeout: 180_000 }, () => {
       assert.equal(await release(), 's1 s2');
       await stopped;
     });
+
+    test(`repeats answers that were lost, ${way.mode}, IPv${way.family}`, async () => {
+      const ask = await connected(way);
+      // The application has ended by then, and the kernel's next attempt follows within 2 s of the first.
+      await loseAnswers(way, '1s200ms');
+      const outcomes = ask();
+      await farm.cluster.client(farm.host('s2')).command(way.mode, 'stop');
+      assert.equal(await outcomes, 's1 s2');
+    });
   }
+
+  test('does not wait forever for a client that never confirms its answer', async () => {
+    const way = { mode: 'invisible', family: 4 } as const;
+    const ask = await connected(way);
+    await loseAnswers(way, '1h');
+    const outcomes = ask();
+    await farm.members(['s1']);
+    await farm.host('clients').exec(['nft', 'flush ruleset']);
+    assert.equal(await outcomes, 'ECONNRESET s1');
+  });
 
   test('does not wait forever for a client that never answers', async () => {
     const release = await halfOpen({ mode: 'invisible', family: 4 });
