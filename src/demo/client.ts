@@ -10,6 +10,7 @@ import type { Host, HostProcess } from '../lab/host.ts';
 /** The database to which the client connects, with its password. */
 export interface Database {
   readonly addr: string;
+  readonly port?: number;
   readonly user: string;
   readonly password: string;
 }
@@ -38,8 +39,8 @@ const askMs = 60_000;
  * first error.
  */
 function psql(database: Database, ...words: readonly string[]): readonly string[] {
-  const { addr, user } = database;
-  const from = ['-h', addr, '-U', user, '-d', user];
+  const { addr, port = 5432, user } = database;
+  const from = ['-h', addr, '-p', String(port), '-U', user, '-d', user];
   return [`${postgresBin()}/psql`, '-XAtq', '-v', 'ON_ERROR_STOP=1', ...from, ...words];
 }
 
@@ -94,6 +95,7 @@ class Session {
 export class Committer {
   readonly #host: Host;
   readonly #database: Database;
+  readonly #intervalMs: number;
   /** The numbers of the rows whose COMMIT was acknowledged, in ascending order. */
   readonly #acknowledged: number[] = [];
   /** The last number whose COMMIT may have been sent. */
@@ -105,10 +107,11 @@ export class Committer {
   #isStopped = false;
   readonly #run: Promise<void>;
 
-  /** Starts to commit rows at once, from a client host. */
-  constructor(host: Host, database: Database) {
+  /** Starts to commit rows at once, from a client host. It pauses for `intervalMs` after each row. */
+  constructor(host: Host, database: Database, intervalMs = 0) {
     this.#host = host;
     this.#database = database;
+    this.#intervalMs = intervalMs;
     this.#run = this.#write();
     // `stop` reports the error.
     this.#run.catch(() => undefined);
@@ -175,7 +178,7 @@ export class Committer {
         await this.#commit(session);
       }
       await session.end();
-      if (!this.#isStopped) await delay(pauseMs);
+      if (!this.#isStopped) await delay(pauseMs + this.#intervalMs);
     }
   }
 
@@ -193,6 +196,7 @@ export class Committer {
       this.#longestMs = Math.max(this.#longestMs, nowMs - this.#lastMs);
       this.#lastMs = nowMs;
       this.#rows += 1;
+      if (this.#intervalMs > 0) await delay(this.#intervalMs);
     }
   }
 }

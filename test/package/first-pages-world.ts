@@ -4,18 +4,22 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Host } from '../../src/lab/host.ts';
-import { isAlive, until } from '../../src/lab/tool.ts';
 import { blocksOf } from '../support/house/manual.ts';
 import { roots } from './roots.ts';
-import { DebianLab, type DebianServer, deb, type ServerOptions, thisVersion } from './servers.ts';
+import {
+  DebianLab,
+  type DebianServer,
+  deb,
+  login,
+  type ServerOptions,
+  thisVersion,
+} from './servers.ts';
 
 export const powerCut = 'systemctl poweroff --force --force';
 
 const password = 'correct-horse';
 const chatPort = 8000;
 const commandMs = 600_000;
-/** Unlike a login, a command of the lab begins outside its server's cgroup namespace. */
-const login = ['nsenter', '--target', '1', '--cgroup'];
 
 /** A chat service, which appends each message to a file. */
 const chat = `require('node:http').createServer((request, response) => {
@@ -27,7 +31,7 @@ const chat = `require('node:http').createServer((request, response) => {
  * apt installs from a folder and asks nothing, and the editor adds the XML that the page shows. Mounts propagate to
  * confined services, which systemd arranges by itself on a real server, but not in a container.
  */
-const preparation = `
+export const preparation = `
 echo 'deb [trusted=yes] file:/archive ./' > /etc/apt/sources.list
 echo 'APT::Get::Assume-Yes "true"; Dpkg::Use-Pty "0";' > /etc/apt/apt.conf.d/yes
 echo force-unsafe-io > /etc/dpkg/dpkg.cfg.d/unsafe
@@ -155,14 +159,9 @@ export class Reader {
     return { code: 0, output: '' };
   }
 
-  /** In a pid namespace, a reboot only ends process 1, so the lab has to boot the server again. */
   async #reboot(server: DebianServer): Promise<{ code: number; output: string }> {
-    const init = server.process;
-    const { said } = await server.attempt('reboot');
-    await until(() => !isAlive(init), 120_000);
-    assert.ok(!isAlive(init), `${server.name} has not shut down: ${said}`);
-    await server.power();
+    const output = await server.shutDown();
     await server.boot();
-    return { code: 0, output: said };
+    return { code: 0, output };
   }
 }

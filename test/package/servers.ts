@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setMacros } from '../../src/lab/cluster.ts';
 import type { ExecOptions, Host, HostProcess } from '../../src/lab/host.ts';
 import { Lab, type LabOptions } from '../../src/lab/lab.ts';
-import type { Output, SpawnOptions } from '../../src/lab/tool.ts';
+import { isAlive, type Output, type SpawnOptions, until } from '../../src/lab/tool.ts';
 import { packageRoot, version } from '../../src/system/version.ts';
 import { type Root, SystemdHost } from '../support/lab/systemd-host.ts';
 import { roots } from './roots.ts';
@@ -37,6 +37,10 @@ export interface ServerOptions {
   readonly applications?: boolean;
   /** Whether it runs Debian 13 with nginx, instead of Debian 12. */
   readonly trixie?: boolean;
+  /** Whether Docker, PostgreSQL and restic are installed instead. Docker needs a disk for /var. */
+  readonly docker?: boolean;
+  /** Images of file systems, by their mount point on the server. */
+  readonly disks?: Readonly<Record<string, string>>;
   /** Files and folders of this machine to mount read-only, by their path on the server. */
   readonly mounts?: Readonly<Record<string, string>>;
   /** The same for folders in which the server may write. */
@@ -63,6 +67,9 @@ function clean(argv: readonly string[], own: ExecOptions['env']): string[] {
 
 const commandMs = 180_000;
 
+/** Unlike a login, a command of the lab begins outside its server's cgroup namespace. This prefix enters it. */
+export const login = ['nsenter', '--target', '1', '--cgroup'];
+
 /** /srv is a file system that can be replicated. Like the rest of the disk, it survives a power cut. */
 export class DebianServer extends SystemdHost {
   readonly #options: ServerOptions;
@@ -79,13 +86,15 @@ export class DebianServer extends SystemdHost {
   }
 
   protected override root(): Root {
-    const { applications = false, trixie = false, mounts = {}, shares = {} } = this.#options;
-    const bookworm = applications ? 'applications' : 'bare';
+    const { applications = false, trixie = false, docker = false } = this.#options;
+    const { disks = {}, mounts = {}, shares = {} } = this.#options;
+    const bookworm = docker ? 'bookworm-docker' : applications ? 'applications' : 'bare';
     const readOnly = Object.entries({ '/packages': packagesFolder, ...mounts });
     return {
       lower: join(roots, trixie ? 'trixie' : bookworm),
       mounts: [
         ['/srv', '/srv', 'rw'],
+        ...Object.entries(disks).map(([inside, image]) => [image, inside, 'loop'] as const),
         ...readOnly.map(([inside, outside]) => [outside, inside, 'ro'] as const),
         ...Object.entries(shares).map(([inside, outside]) => [outside, inside, 'rw'] as const),
       ],
@@ -114,6 +123,19 @@ export class DebianServer extends SystemdHost {
   /** Runs the `holdfast` command, and returns its output. Rejects if it fails. */
   async holdfast(...words: readonly string[]): Promise<string> {
     return (await this.exec(['holdfast', ...words])).stdout;
+  }
+
+  /**
+   * Runs `reboot`, and returns what it said. In a pid namespace, that only ends process 1, so the server is off
+   * afterwards, and the caller has to boot it.
+   */
+  async shutDown(): Promise<string> {
+    const init = this.process;
+    const { said } = await this.attempt('reboot');
+    await until(() => !isAlive(init), 120_000);
+    assert.ok(!isAlive(init), `${this.name} has not shut down: ${said}`);
+    await this.power();
+    return said;
   }
 
   /** Installs a package with apt, which has nobody to ask. Returns what apt said, and rejects if it fails. */
@@ -187,8 +209,8 @@ export async function formCluster(
 }
 
 /** Returns a token with which a server or a witness can join. */
-export async function token(first: DebianServer): Promise<string> {
-  const found = /hf1\.\S+/.exec(await first.holdfast('cluster', 'token'));
+export async function token(first: DebianServer, ...options: readonly string[]): Promise<string> {
+  const found = /hf1\.\S+/.exec(await first.holdfast('cluster', 'token', ...options));
   assert.ok(found !== null);
   return found[0];
 }

@@ -57,7 +57,7 @@ export const releases = ['firstVersion', 'secondVersion', 'thirdVersion', 'fourt
 export const needsRelease = (name) => (file) => mentions(file, new RegExp(`\\.${name}\\(`));
 export const needsFirstVersion = needsRelease('firstVersion');
 export const needsTrixieApplications = (file) => mentions(file, /\/trixie-host\.ts'/);
-export const needsDocker = (file) => file.startsWith('test/package/docker');
+export const needsDocker = (file) => /^test\/package\/(docker|year)/.test(file);
 export const needsLibvirt = (file) => file.startsWith('test/package/libvirt');
 /** Returns the variant of the native build that a test file needs, if it needs one with a sanitizer. */
 export const sanitizerOf = (file) => /\/sanitized-(\w+)\.test\.ts$/.exec(file)?.[1];

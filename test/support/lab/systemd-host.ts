@@ -58,7 +58,11 @@ export function lacksForSystemd(...needed: readonly Package[]): string | false {
 export interface Root {
   /** The folder below the overlay. */
   readonly lower: string;
-  readonly mounts: readonly (readonly [outside: string, inside: string, mode: 'rw' | 'ro'])[];
+  readonly mounts: readonly (readonly [
+    outside: string,
+    inside: string,
+    mode: 'rw' | 'ro' | 'loop',
+  ])[];
 }
 
 /** What boots a server: `SystemdHost`, or a class with another root directory. */

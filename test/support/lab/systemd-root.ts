@@ -28,7 +28,7 @@ mount -t tmpfs -o mode=1777 tmpfs tmp
 mount -t tmpfs -o mode=0755 tmpfs run
 while [ $# -gt 0 ]; do
   if [ -d "$1" ]; then mkdir -p ".$2"; else [ -e ".$2" ] || touch ".$2"; fi
-  mount --bind -o "$3" "$1" ".$2"
+  if [ "$3" = loop ]; then mount -o loop "$1" ".$2"; else mount --bind -o "$3" "$1" ".$2"; fi
   shift 3
 done
 
@@ -81,7 +81,7 @@ exec env -i container=lab PATH=/usr/sbin:/usr/bin:/sbin:/bin ${systemdPath} --lo
 /**
  * A shell script that boots systemd on a server of the lab, and ends when systemd does. Its arguments are the folder
  * of the disk, a control group, the host name, and the root directory to start from. Three more follow for each file or
- * folder to mount: its path outside, its path on the server, and `rw` or `ro`.
+ * folder to mount: its path outside, its path on the server, and `rw`, `ro`, or `loop` for the image of a file system.
  */
 export const systemdInit = `
 set -e
