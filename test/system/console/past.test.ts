@@ -110,7 +110,7 @@ describe('the past in the console', { timeout: 60_000 }, () => {
     await failed.click();
     const output = page.getByRole('log', { name: 'Output of start_prim' });
     await output.getByText('cannot open /srv/crm/data').waitFor();
-    assert.match(await output.innerText(), /<img src=x onerror=.* null\u2400/);
+    assert.match((await output.textContent()) ?? '', /<img src=x onerror=.* null\u2400/);
     assert.match(page.url(), /log\/db2\/2$/);
     await assertLooksWell(page, 'log');
     await assertSound();
@@ -128,7 +128,9 @@ describe('the past in the console', { timeout: 60_000 }, () => {
     const search = page.getByLabel('Search these lines');
     await search.fill('LINE 12 OF');
     await page.getByText('1 line', { exact: true }).waitFor();
-    assert.equal(await log.locator('mark').innerText(), 'line 12 of');
+    // A log's lines have no `innerText` until the browser's next frame has found them on the screen.
+    await log.locator('mark').waitFor();
+    assert.equal(await log.locator('mark').textContent(), 'line 12 of');
     await search.fill('onerror');
     await page.getByText('200 lines').waitFor();
     await search.fill('');
