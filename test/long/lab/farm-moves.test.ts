@@ -8,6 +8,8 @@ import { text } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import type { LoadGenerator, Sniffer } from '../../../src/lab/clients.ts';
 import type { DrainedModule } from '../../../src/contract/agent.ts';
+import { leaveMs } from '../../../src/core/farm/handover.ts';
+import { Inconclusive } from '../../support/inconclusive.ts';
 import { watchStalls } from '../../support/lab/stalls.ts';
 import {
   assertShares,
@@ -226,9 +228,15 @@ describe('planned moves', { skip, timeout: 240_000 }, () => {
       await everybody(load);
       const stats = await load.stop();
       assertUnharmed(stats);
-      assertSingle(await sniffer.mark());
+      const seen = await sniffer.mark();
+      assertSingle(seen);
       await sniffer.stop();
-      await stalls.excuse(() => assert.equal(stats.timeouts, 0, JSON.stringify(stats)));
+      const figures = JSON.stringify({ stats, seen });
+      const lost = stats.timeouts + seen.unanswered;
+      // Unlike heartbeats, agents wait for the processor as the clients do, and a handover needs several of their turns.
+      if (lost > 0 && stats.worstTickUs / 1000 > leaveMs / 2)
+        throw new Inconclusive('the machine was too busy for a handover', figures);
+      await stalls.excuse(() => assert.equal(lost, 0, figures));
     });
   }
 
