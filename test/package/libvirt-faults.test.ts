@@ -96,14 +96,14 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
   /** Stops processes of the primary, and returns what lets them continue. */
   const frozen = (pattern: string) => async () => {
     const { primary } = world;
-    const pids = await sh(primary, `pgrep -d ' ' -f '${pattern}'`);
-    await sh(primary, `kill -STOP ${pids}`);
+    // Unlike kill, pkill does not fail if a short-lived check of the guest ends just before its signal.
+    await sh(primary, `pkill -STOP -f '${pattern}'`);
     return async () => {
       assert.ok(
         (await world.hostsOf(guest)).includes(primary.name),
         'the former guest must have run on',
       );
-      await sh(primary, `kill -CONT ${pids}`, false);
+      await sh(primary, `pkill -CONT -f '${pattern}'`, false);
     };
   };
 
