@@ -48,7 +48,7 @@ export interface Situation {
   newId(): string;
   /** The orders and the evacuation of this server. */
   readonly work?: PlannedWork;
-  readonly impactOf?: (facts: readonly Fact[]) => Impact;
+  readonly impactOf?: (facts: readonly Fact[], open?: readonly Fact[]) => Impact;
   /** Returns false until an alert that rests on a stored finding has been checked again. */
   readonly isConfirmed?: (fact: Fact) => boolean;
 }
@@ -474,7 +474,7 @@ export class Composer {
     // What still needs an operator comes before what went well.
     const others = [...distinct.values()].toSorted((a, b) => urgencyOf(a) - urgencyOf(b));
     const isPast = kind === 'notice' || kind === 'end' || fact.id === 'test';
-    const impact = isPast ? undefined : this.#now.impactOf?.([fact, ...parts]);
+    const impact = isPast ? undefined : this.#now.impactOf?.([fact, ...parts], this.faults().facts);
     const [lead = fact] = others.filter(({ id }) => kindOf(id).follows === 'leads');
     const worst = Math.max(...[fact, ...parts].map(rankOf));
     const id = this.#now.newId();

@@ -45,11 +45,15 @@ export function leaderOf(cause: Fact, consequences: readonly Fact[]): Fact {
   return consequences.find(({ id }) => isAlert(id, 'refused')) ?? cause;
 }
 
-/** Returns what the verdicts of the modules of the server `node` say about the clients that these facts concern. */
+/**
+ * Returns what the verdicts of the modules of the server `node` say about the clients that these facts concern.
+ * `open` are the facts of all incidents.
+ */
 export function impactOf(
   facts: readonly Fact[],
   modules: readonly ModuleStatus[],
   node: string,
+  open: readonly Fact[] = facts,
 ): Impact {
   const concerned = modules.filter(({ name, mode, state }) =>
     facts
@@ -58,13 +62,14 @@ export function impactOf(
       .some(({ module }) => module === name || (module === null && state !== 'STOP')),
   );
   const namesWith = (wanted: ReturnType<typeof serviceOf>): string[] =>
-    concerned.filter((one) => serviceOf(one, facts) === wanted).map(({ name }) => name);
+    concerned.filter((one) => serviceOf(one, facts, open) === wanted).map(({ name }) => name);
   const [down, partial, served] = [namesWith('none'), namesWith('some'), namesWith('all')];
-  const waiting = namesWith('reads');
+  const [waiting, unsure] = [namesWith('reads'), namesWith('unknown')];
   const sentences = [
     ...(down.length > 0 ? [`Clients of ${listed(down)} get no answer.`] : []),
     ...(waiting.length > 0 ? [`Writes to ${listed(waiting)} may have to wait.`] : []),
     ...(partial.length > 0 ? [`Some clients of ${listed(partial)} get no answer.`] : []),
+    ...(unsure.length > 0 ? [`Clients of ${listed(unsure)} may not be served.`] : []),
     ...(served.length > 0 ? [`Clients of ${listed(served)} are served.`] : []),
   ];
   return { text: sentences.join(' '), down: [...down, ...waiting] };
@@ -73,7 +78,8 @@ export function impactOf(
 function serviceOf(
   { name, protection, replica }: ModuleStatus,
   facts: readonly Fact[],
-): 'none' | 'reads' | 'some' | 'all' | null {
+  open: readonly Fact[],
+): 'none' | 'reads' | 'some' | 'unknown' | 'all' | null {
   if (protection === undefined) return null;
   if (protection.verdict === 'down') return 'none';
   const cutsReplication = ({ id }: Fact): boolean => {
@@ -85,7 +91,10 @@ function serviceOf(
   if (replica?.alone === false && replica.role !== 'none' && facts.some(cutsReplication))
     return 'reads';
   const fails = protection.probes?.some(({ state }) => state === 'failed' || state === 'partial');
-  return fails === true ? 'some' : 'all';
+  if (fails === true) return 'some';
+  // Such a module keeps its verdict, although its application fails the health check.
+  const isUnready = ({ id, module }: Fact) => module === name && isAlert(id, 'busy', 'failsOpen');
+  return open.some(isUnready) ? 'unknown' : 'all';
 }
 
 function listed(names: readonly string[]): string {
@@ -109,7 +118,7 @@ export function incidentsOf(
         ...reported(cause),
         text: causeTextOf(cause),
         severity: all.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning',
-        impact: impactOf(all, modules, node).text,
+        impact: impactOf(all, modules, node, causes.facts).text,
         hint: wordsOf(leaderOf(cause, consequences)).hint,
         consequences: consequences.map(reported),
       };

@@ -188,7 +188,8 @@ export class Notifier {
       isSilenced: (fact) => silences.some(({ name }) => fits(name, fact)),
       newId: () => this.newId(),
       work: this.#noteworthy.work,
-      impactOf: (facts) => impactOf(facts, (modules ??= agent.status().modules), agent.node),
+      impactOf: (facts, open) =>
+        impactOf(facts, (modules ??= agent.status().modules), agent.node, open),
       isConfirmed: (fact) => this.#confirmations.has(fact),
     });
     return { composer, book };

@@ -70,6 +70,23 @@ test('an incident claims nothing about the clients of a module that this server 
   assert.equal(incidentsOf(causes, [moduleOf('web', 'protected')], 's2')[0]?.impact, '');
 });
 
+test('no incident says that clients are served while their application fails its health check', () => {
+  for (const id of ['module.web.busy:ready', 'module.web.unhealthy']) {
+    const causes = new Causes([
+      fact('s1', id, 'web is not ready', 'warning'),
+      fact('s1', 'module.web.backup-failed', 'the backup of web has failed', 'warning'),
+      fact('s1', 'module.db.backup-failed', 'the backup of db has failed', 'warning'),
+    ]);
+    const modules = [moduleOf('web', 'atRisk'), moduleOf('db', 'protected')];
+    const impacts = incidentsOf(causes, modules, 's1').map(({ impact }) => impact);
+    assert.deepEqual(impacts.toSorted(), [
+      'Clients of db are served.',
+      'Clients of web may not be served.',
+      'Clients of web may not be served.',
+    ]);
+  }
+});
+
 test('an outage is reported by one server, and only if all were away at the same time', () => {
   const away = (fromWallMs: number, untilWallMs: number) => ({ fromWallMs, untilWallMs });
   const other = (said: Word | undefined, isLost = false, id = 2) => [{ id, isLost, word: said }];
