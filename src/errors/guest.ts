@@ -24,4 +24,8 @@ export const guestErrors = {
     hint: 'Make it react to its power button, or install qemu-guest-agent in it.',
     http: 409,
   },
+  'HF-GUEST-006': {
+    sentence: 'the guest {guest} does not start from {file}: {reason}',
+    hint: 'Provide what it lacks, or correct that file on the primary, whose libvirt does not know the guest meanwhile. Then run `holdfast start`.',
+  },
 } as const;

@@ -153,7 +153,7 @@ export const protectErrors = {
   },
   'HF-PROTECT-061': {
     sentence: '{units} is not protected on this server yet, so the option --vip is required',
-    hint: 'Name a free address for the clients. To add to a module instead, name one of its units first.',
+    hint: 'Name a free address for the clients. To add to a module instead, name one of its units first. For a virtual machine, use --vm.',
     exit: 64,
   },
   'HF-PROTECT-062': {

@@ -1,12 +1,13 @@
 /** The inspection of a protected guest. It returns the lines of docs/reference/scripts.md. */
-import { existsSync } from 'node:fs';
-import { textOf } from '../machine/places.ts';
+import { accessSync, constants, existsSync } from 'node:fs';
+import { orNull, textOf } from '../machine/places.ts';
 import { isActive, snapshotsOf } from './definition.ts';
 import { type Domain, filesOf, filesOfSnapshot, readDomain, tpmFolderOf } from './domain.ts';
 import { bootLacks, uplinksOf, whyNoRestore } from './fitness.ts';
 import { isStopped } from './health.ts';
 import { imageProblems, unreplicated } from './images.ts';
 import { Permit } from './permit.ts';
+import { disksOf } from './power.ts';
 import { GuestStore } from './store.ts';
 import { runningXml, stateOf } from './virsh.ts';
 
@@ -46,18 +47,30 @@ async function inspectPrimary(guest: string, folder: string, defined: Domain): P
   return [...lines];
 }
 
+const isWritable = (path: string): boolean =>
+  orNull(() => accessSync(path, constants.W_OK)) !== null;
+
+/** Returns the files that the guest would lack on this standby, or find with other contents. */
+function strayFiles(domains: readonly Domain[], isSecondary: boolean): Set<string> {
+  const absent = domains.flatMap(neededBy).filter((path) => !existsSync(path));
+  // A secondary's mirror is read-only, so a disk that can be written here only has the same name.
+  const namesakes = isSecondary ? domains.flatMap(disksOf).filter(isWritable) : [];
+  return new Set([...absent, ...namesakes]);
+}
+
 async function inspectStandby(
   guest: string,
   store: GuestStore,
   defined: Domain,
-  keepsMemory: boolean,
+  { keepsMemory, isSecondary }: { keepsMemory: boolean; isSecondary: boolean },
 ) {
   const lacks = await bootLacks(guest, defined);
   const { running, cpu } = await store.details();
   const live = readDomain(running);
-  for (const path of await unreplicated(guest, [defined, live].flatMap(neededBy)))
-    if (!existsSync(path))
-      lacks.push([`The guest needs ${path}, which lies outside its folder on the primary.`]);
+  for (const path of strayFiles([defined, live], isSecondary))
+    lacks.push([
+      `The guest needs ${path}. On the primary, move that file into the guest's folder.`,
+    ]);
   for (const device of uplinksOf(live))
     if (textOf(`/sys/class/net/${device}/carrier`).trim() !== '1')
       lacks.push([`${device}, which leads to the guest's clients, has no link.`]);
@@ -86,6 +99,6 @@ export async function inspectGuest(
   const defined = readDomain(await store.definition());
   const lines = await (isPrimary
     ? inspectPrimary(guest, folder, defined)
-    : inspectStandby(guest, store, defined, keepsMemory));
+    : inspectStandby(guest, store, defined, { keepsMemory, isSecondary: state === 'SECOND' }));
   return [`ok The mirror has the definition of ${guest}.`, ...lines];
 }

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { exchange } from '../client/client.ts';
-import { messageOf } from '../errors.ts';
+import { HoldfastError, messageOf } from '../errors.ts';
 import { paths } from '../system/paths.ts';
 import { define, isActive, recordDefinition, undefine } from './definition.ts';
 import { filesOf, readDomain } from './domain.ts';
@@ -33,8 +33,13 @@ export async function startGuest(guest: string): Promise<void> {
   const store = new GuestStore(folder);
   if (isRehearsal) return bootInSandbox(guest, store);
   const network = new GuestNetwork(guest, module);
-  for (const why of await define(guest, store)) say(`libvirt has refused a snapshot: ${why}`);
-  say(await startPaused(guest, store));
+  try {
+    for (const why of await define(guest, store)) say(`libvirt has refused a snapshot: ${why}`);
+    say(await startPaused(guest, store));
+  } catch (error) {
+    const values = { guest, file: store.definitionFile, reason: messageOf(error).trim() };
+    throw new HoldfastError('HF-GUEST-006', values, null, error);
+  }
   // The guest must not run for a moment without its guard.
   await network.guardCards();
   await virsh('resume', '--domain', guest);

@@ -67,8 +67,8 @@ export function withGuestUnit(order: ProtectOrder): ProtectOrder {
       other,
       'possible with --vm, because a guest has its own services and addresses',
     );
-  if (order.health?.trim().startsWith('/'))
-    throw wrongValue(order.health, "a URL with the guest's address");
+  if (order.health !== undefined && !/^https?:\/\//i.test(order.health.trim()))
+    throw wrongValue(order.health, "a URL with the guest's address, such as http://10.0.0.50/");
   return { ...order, vm, units: [unitOf(vm)] };
 }
 

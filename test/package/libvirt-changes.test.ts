@@ -213,6 +213,22 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
     assert.deepEqual([web.connections, mail.connections], connections, story);
   });
 
+  test('a start that fails names the definition, in which the cause can be removed', async () => {
+    const [{ primary, standby }, file] = [world, `${web.folder}/.libvirt/definition.xml`];
+    await world.order('stop web', standby);
+    await run(`virsh attach-interface web bridge gone --model virtio --config; sleep 2`);
+    await world.holdfast('restart web');
+    await world.until(async () =>
+      assert.match(await world.holdfast('why web'), new RegExp(`${file}: .*gone`)),
+    );
+    await run(`sed -i "s/bridge='gone'/bridge='br0'/" ${file}`);
+    await world.until(() => world.order('start web', primary));
+    await world.order('start web', standby);
+    await world.settled('web');
+    web.reconnect();
+    await web.isServed();
+  });
+
   test('a backup is booted in a sandbox, and can be restored', async () => {
     await world.order('backup set web /mnt/backups/web');
     await web.stopWriter();

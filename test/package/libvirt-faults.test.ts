@@ -5,7 +5,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { sh } from '../support/lab/spoiled/world.ts';
 import { lacksForSystemd, type SystemdHost } from '../support/lab/systemd-host.ts';
-import { bootMs, Guest, GuestWorld } from './libvirt-world.ts';
+import { bootMs, Guest, GuestWorld, images } from './libvirt-world.ts';
 
 /** Keeps libvirt at a step of its work while the server has the file /run/hold-STEP. */
 const holding = `#!/bin/sh
@@ -179,6 +179,19 @@ describe('a guest under faults', { skip: lacksForSystemd(), timeout: 2_400_000 }
     await world.lab.heal();
     await isAlone();
     assert.equal(await guest.bootId(), boot);
+  });
+
+  test("a swap does not give the guest the standby's disk of the same name", async () => {
+    const { primary } = world;
+    await world.onBoth(`qemu-img create -q -f raw ${images}/more.raw 10M`);
+    await sh(primary, `virsh attach-disk db ${images}/more.raw vdb --config`);
+    await world.until(async () =>
+      assert.match(await world.inspected('db'), /needs \S*more\.raw/, 'the namesake is accepted'),
+    );
+    assert.match(await world.holdfast('swap db'), /^error.*more\.raw/ms);
+    assert.deepEqual(await world.hostsOf(guest), [primary.name]);
+    await sh(primary, 'virsh detach-disk db vdb --config');
+    await world.untilProtected('db');
   });
 
   test('saved memory is not restored onto a disk that has changed', async () => {

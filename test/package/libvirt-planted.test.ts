@@ -26,6 +26,12 @@ const bugs: readonly PlantedBug[] = [
     seen: /the memory was offered again/,
   },
   {
+    name: 'a disk counts as present on the standby if its name exists there',
+    edit: inPrograms('.flatMap(disksOf).filter(isWritable)', '.slice(0, 0)'),
+    test: underFaults('disk of the same name'),
+    seen: /the namesake is accepted/,
+  },
+  {
     name: 'autostart starts a second guest',
     edit: ['presets/libvirt/hook', 'exit 1', 'exit 0'],
     test: underFaults('autostart'),

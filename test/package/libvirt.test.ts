@@ -52,6 +52,7 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     await world.until(() => run('! virsh domblklist db | grep "vd[bc]"'));
     assert.match(await world.holdfast('protect --vm DB'), /HF-GUEST-001.*\n.*run here are: db/);
     assert.match(await world.holdfast(`${command} --vip 10.50.1.9`), /--vip.*with --vm/);
+    assert.match(await world.holdfast(`${command} --health ${guest.address}`), /http:\/\/10/);
     await run(`chmod o+w ${images}`);
     assert.match(await world.holdfast(command), /not only root can change/);
     await run(`chmod o-w ${images}; test ! -e ${guest.folder}`);
@@ -128,6 +129,9 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     await sleep(25_000);
     assert.deepEqual(await world.hostsOf(guest), []);
     assert.match(textsOf((await world.shown('db')).risks), /db is shut off/);
+    const status = await world.holdfast('status db');
+    assert.match(status, /Clients of db may not be served/);
+    assert.doesNotMatch(status, /are served/);
     assert.equal(await restarts(), count);
     await world.settled('db');
     assert.equal(world.primary, primary);
