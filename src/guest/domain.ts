@@ -131,6 +131,7 @@ export const readDomain = (xml: string) =>
     emulator: textAt(root, 'devices/emulator'),
     // libvirt always writes KiB.
     memoryBytes: Number(textAt(root, 'memory')) * 1024,
+    maxVcpus: Number(textAt(root, 'vcpu')),
     cpuMode: textAt(root, 'cpu/@mode'),
     /** Empty unless it names a model. */
     cpu: elementsAt(root, 'cpu[model]')[0]?.toString() ?? '',

@@ -4,7 +4,7 @@ import { totalmem } from 'node:os';
 import { orNull, textOf } from '../machine/places.ts';
 import { bytesText } from '../config/values.ts';
 import { capabilitiesFor, machineOptions } from './definition.ts';
-import { type Card, type Domain, readDomain } from './domain.ts';
+import { type Card, type Domain, readDomain, textAt, withDocument } from './domain.ts';
 import { guestOf } from './names.ts';
 import { GuestStore } from './store.ts';
 import { failureOf, virsh, virshWith } from './virsh.ts';
@@ -58,14 +58,20 @@ async function memoryLacks(guest: string, { memoryBytes }: Domain): Promise<Lack
 
 /** Returns what keeps this server from booting a guest with this definition. */
 export async function bootLacks(guest: string, domain: Domain): Promise<Lack[]> {
-  const { type, machine, loader, hasTpm, cards, secrets, filters } = domain;
+  const { type, machine, maxVcpus, loader, hasTpm, cards, secrets, filters } = domain;
   const silence = await failureOf(virsh('uri'));
   if (silence !== null)
     return [[`libvirt does not answer: ${silence}.`, 'apt-get install libvirt-daemon-system']];
-  const noMachine = await failureOf(capabilitiesFor(domain));
+  const capabilities = capabilitiesFor(domain);
+  const noMachine = await failureOf(capabilities);
   if (noMachine !== null)
     return [[`libvirt cannot run a ${type} guest of the machine type ${machine}: ${noMachine}.`]];
   const lacks: Lack[] = await memoryLacks(guest, domain);
+  const limit = withDocument(await capabilities, (root) => textAt(root, 'vcpu/@max'));
+  if (limit !== '' && maxVcpus > Number(limit))
+    lacks.push([
+      `The guest has up to ${maxVcpus} virtual processors, but libvirt allows ${limit}.`,
+    ]);
   const known = await virsh('list', '--all', '--uuid', '--name');
   for (const [, uuid, name] of known.matchAll(/^ *(\S+) (.*?) *$/gm)) {
     if ((uuid === domain.uuid) !== (name === guest))

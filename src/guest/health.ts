@@ -116,8 +116,11 @@ export async function checkGuest(guest: string, permit: Permit, check: Check, re
     case 'stopped':
       // The time for its next boot begins when somebody starts it.
       permit.mark('answered');
+      // It stays at risk during that boot.
+      permit.mark('silent');
       return `holdfast-alive: ${guest} is ${state}, and stays so until somebody starts or resumes it`;
     case 'rebooting':
+      if (state === null) return `holdfast-alive: libvirt does not say how ${guest} is, and ${why}`;
       return `holdfast-alive: ${guest} may be rebooting: ${why}`;
     case 'hung':
       permit.mark('hung');

@@ -175,6 +175,10 @@ describe('guests that share their hosts', { skip: lacksForSystemd(), timeout: 2_
       await inspect('definition.xml', 's/pc-q35-[0-9.]*/pc-q35-99.0/'),
       /^missing .*machine type pc-q35-99/m,
     );
+    assert.match(
+      await inspect('definition.xml', 's,>1</vcpu>,>300</vcpu>,'),
+      /^missing .*300 virtual processors, but libvirt allows 2\d\d/m,
+    );
     // QEMU does not emulate the AVX-512 of this model.
     const model = 's/>qemu64</>Skylake-Server</';
     assert.match(

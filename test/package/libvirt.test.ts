@@ -137,6 +137,15 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.equal(world.primary, primary);
   });
 
+  test('a guest that is started by hand is at risk until it answers', async () => {
+    await run('virsh start db');
+    assert.match(await world.inspected('db'), /db does not answer its check/);
+    await world.until(() => run('virsh domtime db'), bootMs);
+    await world.untilProtected('db');
+    await run('virsh shutdown --mode agent db');
+    await world.until(() => run('virsh domstate db | grep "shut off"'));
+  });
+
   test('qemu-img finds no corruption on either server', async (t) => {
     for (const host of [world.primary, world.standby]) {
       // A power failure may leave clusters allocated, for which the status is 3.
