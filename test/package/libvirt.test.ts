@@ -137,15 +137,6 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.equal(world.primary, primary);
   });
 
-  test('a guest that is started by hand is at risk until it answers', async () => {
-    await run('virsh start db');
-    assert.match(await world.inspected('db'), /db does not answer its check/);
-    await world.until(() => run('virsh domtime db'), bootMs);
-    await world.untilProtected('db');
-    await run('virsh shutdown --mode agent db');
-    await world.until(() => run('virsh domstate db | grep "shut off"'));
-  });
-
   test('qemu-img finds no corruption on either server', async (t) => {
     for (const host of [world.primary, world.standby]) {
       // A power failure may leave clusters allocated, for which the status is 3.
@@ -161,11 +152,15 @@ describe('a Debian guest with PostgreSQL', { skip: lacksForSystemd(), timeout: 2
     assert.match(await world.order('verify db'), /db: equal/);
   });
 
-  test('a guest whose kernel hangs is booted, and not restored', async () => {
+  test('a guest that is started by hand is at risk until it answers', async () => {
     await run('virsh start db');
+    assert.match(await world.inspected('db'), /db does not answer its check/);
     guest.reconnect();
     await guest.isServed();
     await world.untilProtected('db');
+  });
+
+  test('a guest whose kernel hangs is booted, and not restored', async () => {
     const former = await guest.bootId();
     const crash = {
       execute: 'guest-exec',
