@@ -91,9 +91,14 @@ describe('network devices', () => {
       await onAll(families, async (family) => {
         const target = { kind, server: lab.vip(n, family), port: n * 100 + port };
         const clients = await lab.load({ ...target, count: 40, intervalMs: 1000, timeoutMs: 5000 });
-        await everybody(clients);
-        const stats = await clients.stop();
         const where = `${module}, ${kind} over IPv${family}`;
+        await everybody(clients).catch(async (cause: unknown) => {
+          const script = 'ip neigh; ss -tuan; nstat -as';
+          const known = [await cluster.ask(script), ...(await onBoth(script))];
+          const story = [where, JSON.stringify(await clients.clients()), ...known];
+          throw new Error(story.join('\n--\n'), { cause });
+        });
+        const stats = await clients.stop();
         assertUnharmed(stats, where);
         assert.deepEqual(Object.keys(stats.servers).sort(), names, where);
       });
