@@ -67,6 +67,7 @@ describe('network devices', () => {
       for card in eth0 eth3; do ip address flush dev $card; ip link set $card down mtu 1500; done
       ${script}`);
     await cluster.onBoth((guest) => guest.sh(guest.connecting(device)));
+    assert.equal(new Set(await onBoth('cat /etc/machine-id')).size, 2, 'the guests are clones');
     for (const host of [cluster.client, cluster.lab.host('w1')]) await host.forgetNeighbours('all');
     await cluster.until('the links to be up', async () => {
       await cluster.onBoth(({ host }) => cluster.ask(`ping -c 1 -W 2 ${host.address()}`));

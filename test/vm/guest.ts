@@ -139,8 +139,10 @@ export class Guest {
 
   async boot(): Promise<void> {
     const image = (name: string): string => join(this.platform.boot, name);
+    // With the ID of their common image, all guests would give a bridge or a bond the same MAC address.
+    const id = this.host.mac(0).replaceAll(':', '').padStart(32, '0');
     // Under emulation, the agent can take longer to start than the 90 s that systemd allows.
-    const systemd = `systemd.hostname=${this.name} systemd.default_timeout_start_sec=${limitMs}ms`;
+    const systemd = `systemd.hostname=${this.name} systemd.machine_id=${id} systemd.default_timeout_start_sec=${limitMs}ms`;
     const options = machine(
       image('kernel'),
       image('initrd'),
