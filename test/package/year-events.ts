@@ -153,18 +153,24 @@ function replaceServer({ world, clients, server }: Scene): Step[] {
   ];
 }
 
-async function latestBackup(server: DebianServer, name: Mirror): Promise<Backup> {
-  const look = async () => (await moduleOn(server, name)).backup?.latest ?? null;
+async function latestBackup(server: DebianServer, name: Mirror, sinceWallMs = 0): Promise<Backup> {
+  const look = async (): Promise<Backup | null> => {
+    const latest = (await moduleOn(server, name)).backup?.latest ?? null;
+    return latest !== null && latest.wallMs > sinceWallMs ? latest : null;
+  };
   return eventually(`a backup of ${name}`, look, patienceMs);
 }
 
 /** Starts the database on its latest scheduled backup, which must have the rows of a minute before. */
-export function openBackup({ clients, server }: Scene): Step[] {
+export function openBackup({ world, clients, server }: Scene): Step[] {
+  const latest = () => latestBackup(server, 'db', world.reopenedWallMs.db);
   let confirmed: readonly number[] = [];
   let found = new Set<number>();
   return [
+    // A backup from the time of a restore has no table of the usual name.
+    step('wait for a backup', 0, latest),
     step('open the backup', 8, async () => {
-      const { id, wallMs } = await latestBackup(server, 'db');
+      const { id, wallMs } = await latest();
       confirmed = clients.confirmedBefore(wallMs - 60_000);
       const query = "psql shop -Atc 'SELECT n FROM t'";
       const rows = await type(server, `holdfast backup open db --at ${id} -u postgres -- ${query}`);
@@ -178,7 +184,7 @@ export function openBackup({ clients, server }: Scene): Step[] {
 }
 
 /** A restore discards later rows by design, so the table has another name meanwhile, and no row is confirmed. */
-function restore(name: Mirror, { clients, server }: Scene): Step[] {
+function restore(name: Mirror, { world, clients, server }: Scene): Step[] {
   let id = '';
   return [
     step('close the shop', 0, () => clients.sql(name, 'ALTER TABLE t RENAME TO closed')),
@@ -188,7 +194,10 @@ function restore(name: Mirror, { clients, server }: Scene): Step[] {
     }),
     step('drop the table', 1, () => clients.sql(name, 'DROP TABLE IF EXISTS closed')),
     step('restore', 20, () => type(server, `holdfast backup restore ${name} --at ${id} --yes`)),
-    step('open the shop', 1, () => clients.sql(name, 'ALTER TABLE IF EXISTS closed RENAME TO t')),
+    step('open the shop', 1, async () => {
+      await clients.sql(name, 'ALTER TABLE IF EXISTS closed RENAME TO t');
+      world.reopenedWallMs[name] = Date.now();
+    }),
   ];
 }
 

@@ -75,6 +75,8 @@ export class YearWorld {
   version = thisVersion;
   /** The releases that the farm and the containers must serve. */
   readonly releases = { web: 1, docker: 1 };
+  /** When the table of each mirror last got its name back after a restore. */
+  readonly reopenedWallMs = { db: 0, docker: 0 };
   readonly #world: DebianLab;
   readonly #folder: string;
 
