@@ -61,18 +61,27 @@ export async function applyRelay(state: LabState, end: EndState, lan: number): P
   state.relays[port] = await insert(state, end, lan);
 }
 
+const changeLinks = (state: LabState, lines: readonly string[]) =>
+  inNet('relay', switchOf(state), ['ip', '-batch', '-'], lines.join('\n'));
+
+/**
+ * The cable is rerouted only once the relay runs. On a busy machine, starting it takes longer
+ * than servers wait for a heartbeat.
+ */
 async function insert(state: LabState, end: EndState, lan: number): Promise<ProcessId> {
   const [port, outer, inner] = [portName(end, lan), relayName(end, lan), joinName(end, lan)];
-  const lines = [
+  await changeLinks(state, [
     `link add ${outer} type veth peer name ${inner}`,
-    `link set ${port} nomaster`,
-    `link set ${inner} master ${bridgeOf(state, end, lan)}`,
     `link set ${outer} up`,
     `link set ${inner} up`,
-  ];
-  await inNet('relay', switchOf(state), ['ip', '-batch', '-'], lines.join('\n'));
+  ]);
   await runTool('offloads', ['device', switchOf(state), 'offloads-off', outer, inner]);
-  return startRelay(state, relayFile(state, end, lan), port, outer);
+  const relay = await startRelay(state, relayFile(state, end, lan), port, outer);
+  await changeLinks(state, [
+    `link set ${port} nomaster`,
+    `link set ${inner} master ${bridgeOf(state, end, lan)}`,
+  ]);
+  return relay;
 }
 
 /**
@@ -107,11 +116,13 @@ async function remove(
   lan: number,
   running: ProcessId,
 ): Promise<void> {
+  if (end.process !== null) {
+    await changeLinks(state, [
+      `link set ${joinName(end, lan)} nomaster`,
+      `link set ${portName(end, lan)} master ${bridgeOf(state, end, lan)}`,
+    ]);
+  }
   signal(running, 'SIGKILL');
   await until(() => !isAlive(running), 5000);
-  const lines = [`link del ${relayName(end, lan)}`];
-  if (end.process !== null) {
-    lines.push(`link set ${portName(end, lan)} master ${bridgeOf(state, end, lan)}`);
-  }
-  await inNet('relay', switchOf(state), ['ip', '-batch', '-'], lines.join('\n'));
+  await changeLinks(state, [`link del ${relayName(end, lan)}`]);
 }
