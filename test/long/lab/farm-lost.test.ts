@@ -63,7 +63,7 @@ describe('servers that are not heard or not known', { skip, timeout: 300_000 }, 
     await delay(2000);
     const phase: Phase = await traffic.mark();
     // These tests build on each other, so the runner could not repeat one of them alone.
-    if (phase.timeouts > 0 && repeats > 0 && (await stalls.occurred()))
+    if (phase.timeouts > 0 && repeats > 0 && (phase.wereClientsLate || (await stalls.occurred())))
       return served(traffic, repeats - 1);
     assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
     return Object.keys(phase.servers).toSorted();

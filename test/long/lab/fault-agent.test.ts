@@ -11,6 +11,7 @@ import { firstSeed } from '../../support/random.ts';
 import { blockAgent } from '../../support/lab/block-agent.ts';
 import {
   alerted,
+  assertAllAnswered,
   calm,
   epochsAt,
   killAgent,
@@ -57,8 +58,7 @@ describe('faults of a server', { skip, timeout: 300_000 }, () => {
     }
     await traffic.healthy();
     const phase = await traffic.mark();
-    assert.equal(phase.breaks, 0, JSON.stringify(phase));
-    assert.equal(phase.timeouts, 0, JSON.stringify(phase));
+    assertAllAnswered(phase);
     for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
   });
 

@@ -13,6 +13,7 @@ import { pathsBelow } from '../../../src/system/paths.ts';
 import { packageRoot } from '../../../src/system/version.ts';
 import {
   alerted,
+  assertAllAnswered,
   calm,
   type Epochs,
   epochsAt,
@@ -46,7 +47,7 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     await traffic.healthy();
     const phase = await traffic.mark();
     await stalls.excuse(async () => {
-      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
+      assertAllAnswered(phase);
       for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
     });
   };
@@ -252,9 +253,7 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     await traffic.healthy();
     const phase = await traffic.mark();
     assert.deepEqual(Object.keys(phase.servers).sort(), all);
-    await stalls.excuse(() =>
-      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase)),
-    );
+    await stalls.excuse(() => assertAllAnswered(phase));
   });
 });
 

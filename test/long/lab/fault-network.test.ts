@@ -5,7 +5,14 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { alerted, calm, epochsAt, type Phase, Traffic } from '../../support/lab/fault-support.ts';
+import {
+  alerted,
+  assertAllAnswered,
+  calm,
+  epochsAt,
+  type Phase,
+  Traffic,
+} from '../../support/lab/fault-support.ts';
 import { watchStalls } from '../../support/lab/stalls.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 import { Inconclusive } from '../../support/inconclusive.ts';
@@ -26,8 +33,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
   });
 
   const assertUnmoved = async (phase: Phase, epochs: Readonly<Record<string, number>>) => {
-    const { breaks, timeouts } = phase;
-    assert.deepEqual({ breaks, timeouts }, { breaks: 0, timeouts: 0 }, JSON.stringify(phase));
+    assertAllAnswered(phase);
     for (const name of all) assert.deepEqual(await epochsAt(farm, name), epochs, name);
   };
 
@@ -71,7 +77,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
         await assertUnmoved(phase, epochs);
         parts += 1;
       } catch (error) {
-        if (!(await stalls.occurred())) throw error;
+        if (!(error instanceof Inconclusive || (await stalls.occurred()))) throw error;
         t.diagnostic(`the machine stood still, and ${phase.timeouts} requests timed out`);
         if (++spoilt > 6)
           throw new Inconclusive(
@@ -98,7 +104,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     assert.deepEqual(Object.keys(two.servers).sort(), ['s1', 's2']);
     assert.deepEqual(Object.keys(one.servers), ['s3']);
     for (const phase of [two, one]) {
-      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
+      assertAllAnswered(phase);
     }
 
     await farm.lab.heal();
@@ -110,7 +116,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     for (const traffic of [near, far]) {
       const phase = await traffic.mark();
       assert.deepEqual(Object.keys(phase.servers).sort(), all);
-      assert.deepEqual([phase.breaks, phase.timeouts], [0, 0], JSON.stringify(phase));
+      assertAllAnswered(phase);
     }
   });
 

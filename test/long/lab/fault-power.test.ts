@@ -1,7 +1,13 @@
 /** Tests servers that lose their power and get it back, and applications that die. */
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { alerted, lastAnswerMs, ready, Traffic } from '../../support/lab/fault-support.ts';
+import {
+  alerted,
+  assertNoTimeouts,
+  lastAnswerMs,
+  ready,
+  Traffic,
+} from '../../support/lab/fault-support.ts';
 import { watchStalls } from '../../support/lab/stalls.ts';
 import { Farm, skip } from '../../support/lab/support.ts';
 
@@ -65,7 +71,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     const again = await traffic.mark();
     assert.equal(again.breaks, 0, JSON.stringify(again));
     host.writeFile(script, whole, 0o755);
-    await stalls.excuse(() => assert.equal(without.timeouts, 0, JSON.stringify(without)));
+    await stalls.excuse(() => assertNoTimeouts(without));
   });
 
   test('an application that dies again and again: maxloop ends it, the others serve', async () => {
@@ -98,7 +104,7 @@ describe('faults of machines and applications', { skip, timeout: 300_000 }, () =
     await farm.settled(all);
     await traffic.healthy();
     await traffic.mark();
-    await stalls.excuse(() => assert.equal(without.timeouts, 0, JSON.stringify(without)));
+    await stalls.excuse(() => assertNoTimeouts(without));
   });
 
   test('the power of the leader is pulled, then that of the next; both come back', async () => {

@@ -4,6 +4,7 @@ import type { NodeStatus } from '../../../src/contract/agent.ts';
 import type { LoadGenerator, LoadStats, Sniffer, SniffStats } from '../../../src/lab/clients.ts';
 import type { Host } from '../../../src/lab/host.ts';
 import { type ProcessId, signal, until } from '../../../src/lab/tool.ts';
+import { Inconclusive } from '../inconclusive.ts';
 import { agentCommand, assertSingle, type Farm } from './support.ts';
 
 /**
@@ -26,6 +27,8 @@ export interface Phase {
   readonly doubles: number;
   readonly waiting: number;
   readonly longestGapUs: number;
+  /** Whether clients that report a timeout have themselves stood still for more than half of it. */
+  readonly wereClientsLate: boolean;
   readonly servers: Readonly<Record<string, number>>;
   readonly seen: SniffStats;
 }
@@ -33,13 +36,14 @@ export interface Phase {
 const sum = (all: readonly LoadStats[], pick: (stats: LoadStats) => number) =>
   all.reduce((total, stats) => total + pick(stats), 0);
 
-function phaseOf(all: readonly LoadStats[], seen: SniffStats): Phase {
+function phaseOf(all: readonly LoadStats[], seen: SniffStats, timeoutMs: number): Phase {
   const servers: Record<string, number> = {};
   for (const stats of all) {
     for (const [name, count] of Object.entries(stats.servers)) {
       if (count > 0) servers[name] = (servers[name] ?? 0) + count;
     }
   }
+  const timedOut = all.filter(({ timeouts }) => timeouts > 0);
   return {
     answers: sum(all, ({ answers }) => answers),
     timeouts: sum(all, ({ timeouts }) => timeouts),
@@ -47,9 +51,25 @@ function phaseOf(all: readonly LoadStats[], seen: SniffStats): Phase {
     doubles: sum(all, ({ doubles }) => doubles),
     waiting: sum(all, ({ waiting }) => waiting),
     longestGapUs: Math.max(...all.map(({ longestGapUs }) => longestGapUs)),
+    wereClientsLate:
+      timedOut.length > 0 &&
+      timedOut.every(({ worstTickUs }) => worstTickUs / 1000 > timeoutMs / 2),
     servers,
     seen,
   };
+}
+
+/** Asserts that no request has timed out. A client that stood still gives up even a request that was answered. */
+export function assertNoTimeouts(phase: Phase): void {
+  const figures = JSON.stringify(phase);
+  if (phase.wereClientsLate) throw new Inconclusive('the clients stood still', figures);
+  assert.equal(phase.timeouts, 0, figures);
+}
+
+/** Asserts that no connection has broken, and that no request has timed out. */
+export function assertAllAnswered(phase: Phase): void {
+  assert.equal(phase.breaks, 0, JSON.stringify(phase));
+  assertNoTimeouts(phase);
 }
 
 /**
@@ -60,10 +80,12 @@ export class Traffic {
   static readonly #running = new Set<Traffic>();
   readonly #loads: readonly LoadGenerator[];
   readonly #sniffer: Sniffer;
+  readonly #timeoutMs: number;
 
-  private constructor(loads: readonly LoadGenerator[], sniffer: Sniffer) {
+  private constructor(loads: readonly LoadGenerator[], sniffer: Sniffer, timeoutMs: number) {
     this.#loads = loads;
     this.#sniffer = sniffer;
+    this.#timeoutMs = timeoutMs;
   }
 
   static async start(
@@ -80,7 +102,7 @@ export class Traffic {
         }),
       ),
     );
-    const traffic = new Traffic(loads, sniffer);
+    const traffic = new Traffic(loads, sniffer, options.timeoutMs);
     Traffic.#running.add(traffic);
     await traffic.healthy();
     return traffic;
@@ -89,7 +111,7 @@ export class Traffic {
   /** Ends a phase and returns its figures. Checks that no client was answered twice in it. */
   async mark(): Promise<Phase> {
     const all = await Promise.all(this.#loads.map((load) => load.mark('phase')));
-    const phase = phaseOf(all, await this.#sniffer.mark());
+    const phase = phaseOf(all, await this.#sniffer.mark(), this.#timeoutMs);
     assertSingle(phase.seen);
     assert.equal(phase.doubles, 0, JSON.stringify(phase));
     return phase;
