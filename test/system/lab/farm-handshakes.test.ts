@@ -32,6 +32,8 @@ describe('a server that stops', { skip, timeout: 180_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ on: ['s1', 's2'] });
+    // The kernel would remember one test's slow handshakes, and wait seconds to repeat a packet in the next.
+    await farm.host('s2').exec(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/tcp_no_metrics_save']);
   });
   after(async () => farm?.down());
   beforeEach(async () => {
