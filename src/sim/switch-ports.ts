@@ -109,6 +109,7 @@ export class SwitchWorld {
     const others = this.servers.filter((one) => one !== server);
     const left = this.#options.hasRouter === false ? [...others] : [...others, this.router];
     const answers: Answer[] = [];
+    const beganMs = clockMs + this.nowMs;
     const proceed = (): void => {
       const next = left.shift();
       if (next !== undefined) {
@@ -117,7 +118,7 @@ export class SwitchWorld {
       }
       const found = { addr: server.addr, atMs: clockMs + this.nowMs, ...this.#heartbeats(server) };
       const { verdict } = server.state.report;
-      const survey = { me, peers, answers, ...found };
+      const survey = { me, peers, answers, beganMs, ...found };
       server.state = portStep(server.state, survey, this.#options.rules ?? portRules);
       const report = { ...server.state.report, node: me };
       if (report.verdict !== verdict && ['dead', 'partition'].includes(report.verdict))

@@ -124,9 +124,10 @@ export class Surveyor {
     const neighbours = neighboursOf({ me, cluster: cluster(), own, routes, peers, isRunning });
     const pingsAll = isRoutine || missesHeartbeats({ me, peers, ...this.#heartbeats(own) });
     const pings = ({ addr }: Neighbour): boolean => pingsAll || !this.state.known.includes(addr);
+    const beganMs = nowMs();
     const answers = await Promise.all(neighbours.map((one) => prober.ask(name, one, pings(one))));
     const found = { addr: ownAddress(own, vips), ...this.#heartbeats(own), atMs: nowMs() };
-    const state = portStep(this.state, { me, answers, peers, ...found });
+    const state = portStep(this.state, { me, answers, peers, beganMs, ...found });
     this.#conclude(state, { ...state.report, vips, mac: device.mac });
 
     if (!isUnsettled(state, this.#ports.peers())) return this.#chooseSentinels(neighbours);

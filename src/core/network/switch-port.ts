@@ -48,6 +48,8 @@ export interface Answer {
 export interface Survey extends Pick<PortReport, 'addr' | 'heard' | 'unheard' | 'atMs'> {
   readonly me: number;
   readonly answers: readonly Answer[];
+  /** When the first question was asked. Without it, the answers are taken to be as new as `atMs`. */
+  readonly beganMs?: number;
   /** The reports of the running peers, as they were known before the first question. */
   readonly peers: readonly PeerReport[];
 }
@@ -77,6 +79,8 @@ export const portTiming = {
   confirmMs: 500,
   /** The same if only routers are lost, because they give ARP a low priority. */
   confirmRoutersMs: 3000,
+  /** How much of a survey counts towards that. In the rest of it, the agent may have stalled. */
+  surveyMs: 150,
   /** The ports of a switch that has restarted do not all begin to forward at the same moment. */
   commonMs: 3000,
   /** A peer's report is evidence for this long. */
@@ -94,6 +98,8 @@ export const portRules = {
   needsSecondOpinion: true,
   /** A peer's survey counts only if it began after the loss. */
   needsFreshReport: true,
+  /** A loss lasts only as long as questions go unanswered, however late the agent reads the results. */
+  discountsStalls: true,
   /** A peer is better only if a third party answers it. */
   needsThirdParty: true,
   waitsAfterCommonOutage: true,
@@ -237,7 +243,8 @@ function isConfirmed(
   fresh: readonly PeerReport[],
   rules: PortRules,
 ): boolean {
-  const lastedMs = report.atMs - sinceMs;
+  const beganMs = (rules.discountsStalls ? survey.beganMs : undefined) ?? report.atMs;
+  const lastedMs = Math.min(report.atMs, beganMs + portTiming.surveyMs) - sinceMs;
   if (report.loss === 'none' || lastedMs < portTiming.confirmMs) return false;
   if (!rules.needsSecondOpinion) return true;
   const isMissed = fresh.some((peer) => hasLost(peer, report)) || missesHeartbeats(survey);

@@ -84,6 +84,21 @@ const stalledPeers: Story = (world) => {
   moved(world, 0);
 };
 
+/** The agent stalls with the last unanswered questions of a short failure in its hands. */
+const stalledSurvey: Story = (world) => {
+  const server = world.server(0);
+  for (let turn = 0; turn < 20; turn++) {
+    server.forward(false);
+    world.pass(500);
+    server.isStalled = true;
+    server.forward(true);
+    world.pass(1000);
+    server.isStalled = false;
+    world.pass(1000);
+  }
+  moved(world, 0);
+};
+
 const flapping: Story = (world) => {
   for (let turn = 0; turn < 8; turn++) {
     world.server(0).forward(turn % 2 === 1);
@@ -170,6 +185,7 @@ describe('there is no needless move', () => {
     needsSecondOpinion: ['a prober fails', blindProber, [...withThirdParty, { hasRouter: false }]],
     needsThirdParty: ['the router dies', deadRouter, withRouter],
     needsFreshReport: ['the router dies while agents stall', stalledPeers, withRouter],
+    discountsStalls: ['an agent stalls after a short failure', stalledSurvey, withThirdParty],
     waitsAfterCommonOutage: ['the switch restarts', switchRestarts, withRouter],
     holdsDown: ['a port flaps', flapping, withThirdParty],
   };
