@@ -115,8 +115,9 @@ export const presetRows = {
   mail: {
     mode: 'mirror',
     packages: ['postfix', 'dovecot-imapd'],
+    // By default, Dovecot and Postfix take a mailbox's two locks in opposite orders, and can block each other.
     given: `useradd -u 4001 -md /srv/ann ann; echo ann:secret | chpasswd
-      printf '%s\\n' ssl=no disable_plaintext_auth=no >/etc/dovecot/conf.d/10-ssl.conf
+      printf '%s\\n' ssl=no disable_plaintext_auth=no 'mbox_write_locks=dotlock fcntl' >/etc/dovecot/conf.d/10-ssl.conf
       cp /usr/share/postfix/main.cf.debian /etc/postfix/main.cf
       printf '%s\\n' myhostname=mail.test alias_maps= smtpd_peername_lookup=no >>/etc/postfix/main.cf`,
     onDisk: '/var/spool/postfix /var/mail',
