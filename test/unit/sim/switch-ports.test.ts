@@ -84,7 +84,7 @@ const stalledPeers: Story = (world) => {
   moved(world, 0);
 };
 
-/** The agent stalls with the last unanswered questions of a short failure in its hands. */
+/** After a short failure, the agent stalls before it has evaluated its last unanswered questions. */
 const stalledSurvey: Story = (world) => {
   const server = world.server(0);
   for (let turn = 0; turn < 20; turn++) {
