@@ -16,12 +16,6 @@ export interface Usage {
 
 const quantities = ['memoryKiB', 'descriptors', 'mounts', 'loopDevices'] as const;
 
-/**
- * V8 collects the old generation only when that has grown by some factor, and malloc keeps freed pages, so memory
- * swings without a leak. A leak of 10 KiB a second exceeds this in an hour. Nothing else may grow at all.
- */
-const tolerance: Usage = { memoryKiB: 32 * 1024, descriptors: 0, mounts: 0, loopDevices: 0 };
-
 /** Returns nothing for a process or a device that has gone in the meantime. */
 function unlessGone<T>(read: () => T): T[] {
   try {
@@ -102,7 +96,9 @@ export const lastingProcesses = (server: DebianServer): string[] =>
     .map(({ id }) => id)
     .sort();
 
-export function assertNoGrowth(name: string, before: Usage, after: Usage): void {
+/** Only memory has a tolerance. Nothing else may grow at all. */
+export function assertNoGrowth(name: string, before: Usage, after: Usage, memoryKiB: number): void {
+  const tolerance: Usage = { memoryKiB, descriptors: 0, mounts: 0, loopDevices: 0 };
   const grown = quantities
     .filter((what) => after[what] > before[what] + tolerance[what])
     .map((what) => `${what} from ${before[what]} to ${after[what]}`);

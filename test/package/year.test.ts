@@ -23,6 +23,13 @@ const yearMs = (seedSetting('HOLDFAST_YEAR_MINUTES') ?? 0) * 60_000;
 const quietMs = (seedSetting('HOLDFAST_QUIET_MINUTES') ?? 1) * 60_000;
 /** How long the usage is observed at each end of the quiet phase. */
 const windowMs = Math.max(20_000, quietMs / 12);
+/** An agent that has just started grows by about 20 MiB while V8 compiles the code that it uses most. */
+const warmUpMs = quietMs / 3;
+/**
+ * V8 collects the old generation only when that has grown by some factor, and malloc keeps freed pages, so memory
+ * swings without a leak. A short run also has to allow for the rest of the warm-up.
+ */
+const toleranceKiB = (warmUpMs >= 15 * 60_000 ? 8 : 32) * 1024;
 
 describe(`a year of one cluster, with HOLDFAST_SEED=${firstSeed}`, { skip }, () => {
   let world: YearWorld;
@@ -37,6 +44,15 @@ describe(`a year of one cluster, with HOLDFAST_SEED=${firstSeed}`, { skip }, () 
       const story = await world.story();
       throw new Error(`HOLDFAST_SEED=${firstSeed}: ${String(cause)}\n${story}`, { cause });
     });
+  }
+
+  /** Does the routine work at least once, and then every half minute until the time has passed. */
+  async function liveQuietly(forMs: number): Promise<void> {
+    const endMs = performance.now() + forMs;
+    do {
+      await routine(world, clients);
+      await delay(Math.max(0, Math.min(30_000, endMs - performance.now())));
+    } while (performance.now() < endMs);
   }
 
   const noteIn = (t: TestContext) => (text: string) => t.diagnostic(text);
@@ -71,7 +87,7 @@ describe(`a year of one cluster, with HOLDFAST_SEED=${firstSeed}`, { skip }, () 
   test('without restarts, memory, descriptors, mounts and loop devices do not grow', (t) =>
     explained(async () => {
       // The first time, each piece of work may load code and start helpers that stay.
-      await routine(world, clients);
+      await liveQuietly(warmUpMs);
       const beginnings = await onAll(world.servers, async (server) => {
         const earlier = lastingProcesses(server);
         const first = await leastUsage(server, windowMs);
@@ -82,15 +98,12 @@ describe(`a year of one cluster, with HOLDFAST_SEED=${firstSeed}`, { skip }, () 
           processes: lastingProcesses(server).filter((id) => earlier.includes(id)),
         };
       });
-      for (const endMs = performance.now() + quietMs; performance.now() < endMs; ) {
-        await routine(world, clients);
-        await delay(Math.max(0, Math.min(30_000, endMs - performance.now())));
-      }
+      await liveQuietly(quietMs);
       await onAll(beginnings, async ({ server, first, processes }) => {
         // A backup may fill a whole window. What has leaked does not come back, however long one waits.
         const last = await patiently(async () => {
           const now = await leastUsage(server, windowMs);
-          assertNoGrowth(server.name, first, now);
+          assertNoGrowth(server.name, first, now, toleranceKiB);
           return now;
         });
         t.diagnostic(`${server.name}: ${JSON.stringify(first)}, and then ${JSON.stringify(last)}`);

@@ -18,7 +18,8 @@ import { causeOf, failureChars, Verdict } from './verdict.mjs';
 /** Returns the limit for one file. Guests are emulated, and the year lasts as long as its variables say. */
 function timeoutMsOf(name) {
   const minutes = (variable) => Number(process.env[variable] ?? 0);
-  const year = minutes('HOLDFAST_YEAR_MINUTES') + minutes('HOLDFAST_QUIET_MINUTES');
+  // The warm-up and the measurements make the quiet phase half as long again.
+  const year = minutes('HOLDFAST_YEAR_MINUTES') + 1.5 * minutes('HOLDFAST_QUIET_MINUTES');
   if (name.startsWith('vm/')) return (180 + minutes('HOLDFAST_SOAK_MINUTES')) * 60_000;
   return (name === 'package/year' ? 45 + year : 30) * 60_000;
 }
