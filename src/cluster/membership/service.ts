@@ -289,7 +289,8 @@ export class ClusterService {
       if (!force) refuseLosses(found.losses);
       const former = agent.cluster().config;
       await stopLeaving(leaving, force);
-      await this.#set(text, this.#age.next());
+      // The member lists are numbered by this time, so a needless new one would rewrite them on all servers.
+      await this.#set(text, this.#isInForceEverywhere(text) ? this.#age.setMs : this.#age.next());
       const away = await this.#sendToAll(null, former);
       return [[...new Set([...found.unchecked, ...away])], away];
     });
@@ -328,6 +329,15 @@ export class ClusterService {
       throw new HoldfastError('HF-CLUSTER-010', { node: name });
     });
     return Promise.any(asked).catch(() => null);
+  }
+
+  /** A server that is away may have been given another file in the meantime. */
+  #isInForceEverywhere(xml: string): boolean {
+    const { signature, nodes } = this.status();
+    return (
+      parseClusterConfig(xml).config?.signature === signature &&
+      nodes.every(({ connected, sameConfig }) => connected && sameConfig === true)
+    );
   }
 
   #textOf(xml: string | ((present: string) => string)): string {

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { utimesSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { connectNode, otherNodes } from '../../../../src/cluster/transport/dial.ts';
+import type { PeerStatus } from '../../../../src/contract/agent.ts';
 import { coded, TestCluster, type TestNode } from '../../../support/api/fixture.ts';
 
 /** `holder` is the server that has the register. */
@@ -49,6 +50,20 @@ describe('a cluster.xml that was set by hand', () => {
   };
   const holders = (): readonly (string | undefined)[] =>
     [a, b].map(({ agent }) => /type="static" node="(\w)"/.exec(agent.xml)?.[1]);
+
+  test('keeps its time if an order repeats it, unless a server may have another one', async () => {
+    const repeated = async (connected: boolean, sameConfig: boolean) => {
+      a.agent.peers = [{ node: 'b', connected, sameConfig } as PeerStatus];
+      await a.local.applyClusterXml(xmlOf('a'));
+      a.agent.peers = [];
+      return b.cluster.status().setMs ?? 0;
+    };
+    const { setMs: first = 0 } = b.cluster.status();
+    assert.equal(await repeated(true, true), first);
+    const second = await repeated(false, true);
+    assert.ok(second > first);
+    assert.ok((await repeated(true, false)) > second);
+  });
 
   test('takes the place of an older one on the server that returns', async () => {
     b = await edit(b, xmlOf('b'));
