@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <malloc.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -232,6 +233,26 @@ TEST_CASE("marks: a generation that covers something is followed when it is old"
   primary.guard(inode_mark(primary.ids.allocate(1)));
   primary.marks->settle();
   CHECK(list_marks(folder.path).value == std::vector<uint64_t>{3});
+}
+
+TEST_CASE("marks: new generations reuse the memory of former ones") {
+  const Scratch folder;
+  MarksOptions options;
+  options.generation_ms = 0;
+  Primary primary(folder.path, options);
+  // This includes the free memory that malloc keeps, of which a leak checker knows nothing.
+  const auto heap_after = [&primary](int generations) {
+    for (int i = 0; i < generations; i++) {
+      primary.guard(inode_mark(old_file));
+      REQUIRE(primary.marks->settle() == 0);
+    }
+    return mallinfo2().arena;
+  };
+  // As in the engine, the work is done by a thread with a heap of its own.
+  std::thread([&] {
+    const size_t before = heap_after(3);
+    CHECK(heap_after(300) < before + (1u << 20));
+  }).join();
 }
 
 TEST_CASE("marks: too many are everything, until the peer has it all again") {

@@ -11,6 +11,10 @@
 #include <cstdlib>
 #include <cstring>
 
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/asan_interface.h>
+#endif
+
 namespace holdfast::replica {
 namespace {
 
@@ -93,9 +97,16 @@ Result<bool> make(const std::string& path, uint64_t size, const uint8_t* first) 
 
 AlignedBuffer::AlignedBuffer(size_t size, bool zero)
     : size_((size + disk_block - 1) & ~(disk_block - 1)) {
-  bytes_.reset(static_cast<uint8_t*>(std::aligned_alloc(disk_block, size_)));
-  if (!bytes_) std::abort();
-  if (zero) std::memset(bytes_.get(), 0, size_);
+  // glibc's aligned_alloc does not reuse a freed buffer for another of the same size, so the heap
+  // would grow with each generation of marks.
+  const size_t whole = size_ + disk_block;
+  memory_.reset(static_cast<uint8_t*>(std::malloc(whole)));
+  if (!memory_) std::abort();
+#ifdef __SANITIZE_ADDRESS__
+  ASAN_POISON_MEMORY_REGION(memory_.get(), whole);
+  ASAN_UNPOISON_MEMORY_REGION(data(), size_);
+#endif
+  if (zero) std::memset(data(), 0, size_);
 }
 
 void AlignedBuffer::Free::operator()(uint8_t* bytes) const {

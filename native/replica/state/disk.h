@@ -23,14 +23,16 @@ class AlignedBuffer {
    * `zero` is false, the initial contents are undefined, and no page is touched before it is used.
    */
   explicit AlignedBuffer(size_t size, bool zero = true);
-  uint8_t* data() const { return bytes_.get(); }
+  uint8_t* data() const {
+    return memory_.get() + -reinterpret_cast<uintptr_t>(memory_.get()) % disk_block;
+  }
   size_t size() const { return size_; }
 
  private:
   struct Free {
     void operator()(uint8_t* bytes) const;
   };
-  std::unique_ptr<uint8_t, Free> bytes_;
+  std::unique_ptr<uint8_t, Free> memory_;  // begins less than a block before the data
   size_t size_ = 0;
 };
 
