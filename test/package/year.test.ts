@@ -87,10 +87,15 @@ describe(`a year of one cluster, with HOLDFAST_SEED=${firstSeed}`, { skip }, () 
   test('without restarts, memory, descriptors, mounts and loop devices do not grow', (t) =>
     explained(async () => {
       // The first time, each piece of work may load code and start helpers that stay.
-      await liveQuietly(warmUpMs);
+      await liveQuietly(warmUpMs / 2);
+      const halfway = await onAll(world.servers, (server) => leastUsage(server, windowMs));
+      await liveQuietly(warmUpMs / 2);
       const beginnings = await onAll(world.servers, async (server) => {
         const earlier = lastingProcesses(server);
-        const first = await leastUsage(server, windowMs);
+        const least = await leastUsage(server, windowMs);
+        // Now and then V8 returns about 10 MiB, and takes most of it again within minutes. That is no baseline.
+        const { memoryKiB = 0 } = halfway[world.servers.indexOf(server)] ?? {};
+        const first = { ...least, memoryKiB: Math.max(least.memoryKiB, memoryKiB) };
         // A child of the agent has its command line for a moment.
         return {
           server,
