@@ -17,6 +17,8 @@ spoil('a secondary that could not run PostgreSQL', 'postgresql', [
     spoil: 'mv /usr/lib/locale/de_DE.utf8 /var/backups',
     repair: 'mv /var/backups/de_DE.utf8 /usr/lib/locale',
     cause: /s2.*the locale de_DE.UTF-8/,
+    // The renumbered user cannot read the settings on s2, so the locale is known only from what s1 needs.
+    causeAmongOthers: /on s2, the application needs the locale de_DE.utf8, which is missing/,
     blocks: true,
   },
   {

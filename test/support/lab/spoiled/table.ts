@@ -14,6 +14,8 @@ export interface Way {
   readonly repair: string;
   /** What the doctor and the verdict must say. */
   readonly cause: RegExp;
+  /** What the verdict must say instead while the other ways spoil the pair too. */
+  readonly causeAmongOthers?: RegExp;
   /** Whether a swap must be refused. */
   readonly blocks?: true;
   /** It would hide other causes, and needs no inspection, so the test waits for its verdict separately. */
@@ -44,17 +46,17 @@ export function spoil(title: string, template: Template, ways: readonly Way[], d
         for (const way of some.toReversed()) await sh(world[way.on ?? 'standby'], way.repair);
       }
     };
-    const verdictNames = (some: readonly Way[]) =>
+    const verdictNames = (causes: readonly RegExp[]) =>
       world.until(async () => {
         const { verdict, risks } = await world.shown();
         assert.equal(verdict, 'atRisk');
-        for (const { cause } of some) assert.match(textsOf(risks), cause);
+        for (const cause of causes) assert.match(textsOf(risks), cause);
       }, byItselfMs);
 
     for (const way of ways) {
       test(`the doctor names it: ${way.name}`, () =>
         whileSpoiled([way], async () => {
-          if (way.alone) await verdictNames([way]);
+          if (way.alone) await verdictNames([way.cause]);
           else await world.untilApplied();
           const report = await world.doctor();
           assert.match(textsOf(report.findings.filter(({ remedy }) => remedy !== '')), way.cause);
@@ -71,7 +73,8 @@ export function spoil(title: string, template: Template, ways: readonly Way[], d
     // Inspections are minutes apart, so the ways share one wait.
     test('the verdict names each of them by itself', () => {
       const together = ways.filter(({ alone }) => !alone);
-      return whileSpoiled(together, () => verdictNames(together));
+      const causes = together.map((way) => way.causeAmongOthers ?? way.cause);
+      return whileSpoiled(together, () => verdictNames(causes));
     });
 
     test('after the repairs, the pair is protected, and survives a power cut', async () => {
