@@ -58,7 +58,7 @@ Operation Chooser::make(const Model& model, const Files& files) {
   if (kind < 55) {
     operation.action = Action::create;
   } else if (kind < 72) {
-    operation.action = kind < 65 || !replaces_ ? Action::adopt : Action::replace;
+    operation.action = kind < 65 || !given_.replaces ? Action::adopt : Action::replace;
     const bool again = operation.action == Action::replace && !files.any.empty();
     if (again && random_.chance(60)) operation.a = pick(files.any);
     // `replace` would fail on a directory. It would still change the mtime of the parent directory,
@@ -170,6 +170,9 @@ Operation Chooser::names(const Model& model, const Files& files) {
   } else {
     operation.action = Action::exchange;
     operation.b = pick(files.any);
+    const bool has_directory = node->is_directory() || model.find(operation.b)->is_directory();
+    const bool are_apart = model.parent_of(operation.a) != model.parent_of(operation.b);
+    if (given_.on_xfs && has_directory && are_apart) operation.action = Action::rename;
   }
   return operation;
 }

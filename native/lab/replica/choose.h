@@ -7,13 +7,20 @@
 
 namespace holdfast::replica_tool {
 
+struct Circumstances {
+  /**
+   * Names ending in new_suffix are not replicated. If such names are replicated, `replace`
+   * consists of several changes, and a copy may end in the middle of it.
+   */
+  bool replaces = false;
+  /** A directory that is exchanged into another parent would get an mtime that is not replicated.
+   */
+  bool on_xfs = false;
+};
+
 class Chooser {
  public:
-  /**
-   * `replaces` means that names ending in new_suffix are not replicated. If such names are
-   * replicated, `replace` consists of several changes, and a copy may end in the middle of it.
-   */
-  Chooser(uint64_t seed, bool replaces) : random_(seed), replaces_(replaces) {}
+  Chooser(uint64_t seed, Circumstances given) : random_(seed), given_(given) {}
   /** `all` allows operations on the common file, to which all domains append. */
   Operation next(const Model& model, bool all);
 
@@ -35,7 +42,7 @@ class Chooser {
   Operation sync(const Files& files, bool all);
 
   Random random_;
-  const bool replaces_;
+  const Circumstances given_;
   uint32_t appended_ = 0;
 };
 

@@ -1,9 +1,9 @@
 // replica_tool history DIR --log FILE [--seed S] [--threads T] [--seconds N] [--ops K] [--on 1]
-//                      [--replaces 1]
+//                      [--replaces 1] [--xfs 1]
 // Several threads perform random operations in DIR. The log records when each operation began and
 // ended, and its result. With --on 1, DIR was left by an earlier history, and the new one continues
 // from there. With --replaces 1, files whose names end in ".new" are not replicated, and some are
-// created to be renamed over others.
+// created to be renamed over others. With --xfs 1, no directory is exchanged into another parent.
 //
 // Each thread has its own directory. One more directory is shared, with a lock that puts its
 // operations in order. All threads also append to a common file at the same time. Prints "ready"
@@ -49,13 +49,13 @@ struct Domain {
 class History {
  public:
   History(const std::string& directory, const std::string& log, uint64_t seed, size_t threads,
-          uint64_t most, bool goes_on, bool replaces);
+          uint64_t most, bool goes_on, Circumstances given);
   void run(int64_t end);
   bool failed() const { return failed_; }
   uint64_t operations() const { return operations_; }
 
  private:
-  void set_up(uint64_t seed, size_t threads, bool goes_on, bool replaces);
+  void set_up(uint64_t seed, size_t threads, bool goes_on, Circumstances given);
   void loop(size_t thread, uint64_t seed, int64_t end);
   bool step(Domain& domain);
   bool unexpected(const Domain& domain, const Operation& operation, int error, int expected);
@@ -69,7 +69,7 @@ class History {
 };
 
 History::History(const std::string& directory, const std::string& log, uint64_t seed,
-                 size_t threads, uint64_t most, bool goes_on, bool replaces)
+                 size_t threads, uint64_t most, bool goes_on, Circumstances given)
     : root_(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
       log_(open(log.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_APPEND | O_CLOEXEC, 0600)),
       seed_(seed),
@@ -77,10 +77,10 @@ History::History(const std::string& directory, const std::string& log, uint64_t 
   require(root_.valid(), directory);
   require(log_.valid(), log);
   write_all(log_.get(), "history " + std::to_string(threads + 1) + "\n");
-  set_up(seed, threads, goes_on, replaces);
+  set_up(seed, threads, goes_on, given);
 }
 
-void History::set_up(uint64_t seed, size_t threads, bool goes_on, bool replaces) {
+void History::set_up(uint64_t seed, size_t threads, bool goes_on, Circumstances given) {
   umask(0);
   Random seeds(seed);
   for (size_t i = 0; i <= threads; i++) {
@@ -89,7 +89,7 @@ void History::set_up(uint64_t seed, size_t threads, bool goes_on, bool replaces)
     Fd folder(openat(root_.get(), name.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     require(folder.valid(), name);
     domains_.push_back(
-        std::make_unique<Domain>(i, Chooser(seeds.next(), replaces), std::move(folder)));
+        std::make_unique<Domain>(i, Chooser(seeds.next(), given), std::move(folder)));
   }
   if (goes_on) return;
   const Fd all(openat(root_.get(), all_name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -164,12 +164,13 @@ int run_history(const Args& args) {
                                          {"seconds", "10"},
                                          {"ops", "0"},
                                          {"on", "0"},
-                                         {"replaces", "0"}},
+                                         {"replaces", "0"},
+                                         {"xfs", "0"}},
                                         1);
   std::signal(SIGTERM, [](int) { stopping = true; });
   History history(options.words[0], options.text("log"), options.number("seed"),
                   options.number("threads"), options.number("ops"), options.number("on") != 0,
-                  options.number("replaces") != 0);
+                  {options.number("replaces") != 0, options.number("xfs") != 0});
   std::printf("ready\n");
   std::fflush(stdout);
   history.run(boot_ns() + static_cast<int64_t>(options.number("seconds")) * ns_per_s);

@@ -33,12 +33,13 @@ export class Round {
   readonly #ended: Promise<number | null>;
   out = '';
 
-  constructor(side: Side, log: string, base: string | null, seed: number) {
+  constructor(side: Side, log: string, base: string | null, seed: number, isOnXfs: boolean) {
     this.log = log;
     this.base = base;
     const [file = '', ...args] = side.space.enter;
     const history = [tool, 'history', side.dir, '--log', log, '--seed', String(seed)];
     const more = ['--seconds', '3600', '--threads', '3', '--on', base === null ? '0' : '1'];
+    if (isOnXfs) more.push('--xfs', '1');
     const child = spawn(file, [...args, ...history, ...more], { cwd: '/' });
     this.#child = child;
     child.stdout.setEncoding('utf8').on('data', (text: string) => (this.out += text));
@@ -95,15 +96,17 @@ export class Duo {
   readonly #distant: Distant[] = [];
   readonly #disks: Map<Side, Disk>;
   readonly #open: Options;
+  readonly #isOnXfs: boolean;
   #rounds = 0;
   #copies = 0;
 
-  private constructor(pair: Pair, disks: Map<Side, Disk>, open: Options) {
+  private constructor(pair: Pair, disks: Map<Side, Disk>, options: DuoOptions) {
     this.pair = pair;
     this.prim = pair.a;
     this.second = pair.b;
     this.#disks = disks;
-    this.#open = open;
+    this.#open = options.open ?? {};
+    this.#isOnXfs = options.mkfs?.[0] === 'mkfs.xfs';
   }
 
   /** Creates the servers without starting them. */
@@ -121,7 +124,7 @@ export class Duo {
     const states: [string, string] = options.statesApart === true ? [folder, folder] : bases;
     const pair = await ground.pairOn(folder, bases, options.fault ?? null, states);
     const disks = new Map([...made].map(([i, disk]) => [i === 0 ? pair.a : pair.b, disk]));
-    const duo = new Duo(pair, disks, options.open ?? {});
+    const duo = new Duo(pair, disks, options);
     for (let i = 0; i < (options.distant ?? 0); i++) {
       duo.#distant.push(await duo.#makeDistant(ground, i, options));
     }
@@ -279,7 +282,8 @@ export class Duo {
   async begin(seed: number): Promise<void> {
     this.#rounds += 1;
     const base = this.#rounds === 1 ? null : await this.copy(this.prim);
-    this.round = new Round(this.prim, this.#path(`history${this.#rounds}.log`), base, seed);
+    const log = this.#path(`history${this.#rounds}.log`);
+    this.round = new Round(this.prim, log, base, seed, this.#isOnXfs);
     await this.round.ready();
   }
 
