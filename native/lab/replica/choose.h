@@ -13,8 +13,7 @@ struct Circumstances {
    * consists of several changes, and a copy may end in the middle of it.
    */
   bool replaces = false;
-  /** A directory that is exchanged into another parent would get an mtime that is not replicated.
-   */
+  /** XFS gives a directory that is exchanged into another parent an unreplicated mtime. */
   bool on_xfs = false;
 };
 
