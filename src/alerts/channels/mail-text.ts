@@ -30,8 +30,8 @@ export async function mailOf(
   begins.delete(messageId);
   const reply = messages.find(({ id, beginId }) => id !== beginId);
   const node = new MailComposer({
-    from: { name: 'Holdfast', address: config.from },
-    to: config.to.map((address) => ({ name: '', address })),
+    from: { name: 'Holdfast', address: quoted(config.from) },
+    to: config.to.map((address) => ({ name: '', address: quoted(address) })),
     subject: subjectOf(messages),
     messageId,
     references: [...begins],
@@ -45,6 +45,9 @@ export async function mailOf(
   const { from, to } = node.getEnvelope();
   return { messageId, from: from || config.from, to, bytes: await node.build() };
 }
+
+/** nodemailer would silently leave out an address that begins with a dot, unless its local part is in quotes. */
+const quoted = (address: string): string => address.replace(/^\.[^@]*/, '"$&"');
 
 function subjectOf(messages: readonly [Message, ...Message[]]): string {
   const more = messages.length === 1 ? '' : ` (and ${messages.length - 1} more)`;

@@ -84,6 +84,12 @@ describe('mail to Postfix', forRoot, () => {
     assert.equal(text.match(/^\[shop\]/gm)?.length, 3);
   });
 
+  it('reaches an address that begins with a dot', async () => {
+    await channel('dot', { to: ['dot@example.org', '.dot@example.org'] })([begin]);
+    const [mail] = await arrived('".dot"', 1);
+    assert.equal(mail?.headers['subject'], '[shop] Critical: crm has no second copy');
+  });
+
   it('keeps text as text', async () => {
     await channel('odd')([{ ...begin, text: oddText, story: ['.', 'x'.repeat(3000)] }]);
     const [mail] = await arrived('odd', 1);
