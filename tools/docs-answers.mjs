@@ -22,7 +22,7 @@ const isName = (name) => /^\w+$/.test(name);
 function program() {
   const options = {
     target: ts.ScriptTarget.ES2023,
-    lib: ['lib.es2023.d.ts'],
+    lib: ['lib.esnext.d.ts'],
     module: ts.ModuleKind.NodeNext,
     strict: true,
     exactOptionalPropertyTypes: true,

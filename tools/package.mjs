@@ -4,7 +4,7 @@
  *
  *   --arch     amd64 or arm64 (default: that of this machine)
  *   --version  the version of the packages and of their programs (default: the one in package.json)
- *   --node     the Node.js that becomes part of the package (default: see docs/operate/install.md)
+ *   --node     the Node.js that becomes part of the package (default: see docs/reference/installation.md)
  *   --out      the folder for the packages (default: build/packages)
  */
 import { readFileSync } from 'node:fs';

@@ -19,8 +19,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      # This is Debian 12 with Node.js 20. The tools install the other packages that they need.
-      image: node:20-bookworm
+      # This is Debian 12 with Node.js 26. The tools install the other packages that they need.
+      image: node:26-bookworm
       # The labs need namespaces, BPF and FUSE, and leave orphans that an init process must reap.
       options: --privileged --init
       volumes:

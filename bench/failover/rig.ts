@@ -130,7 +130,7 @@ async function overOf(load: LoadGenerator, hit: readonly number[], victim: strin
 /** Returns the figures once every client has had another answer, because a wait counts only when it ends. */
 async function answeredAgain(load: LoadGenerator) {
   const before = await load.clients();
-  for (const end = performance.now() + gapMaxMs; performance.now() < end; ) {
+  for (const end = performance.now() + gapMaxMs; performance.now() < end;) {
     await delay(20);
     const records = await load.clients();
     if (records.every(({ answers }, at) => answers > (before[at]?.answers ?? 0))) return records;

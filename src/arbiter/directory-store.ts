@@ -195,7 +195,7 @@ export class DirectoryStore {
     const fd = openSync(path, 'r+');
     try {
       const bytes = Buffer.from(text);
-      for (let done = 0; done < bytes.length; ) done += writeSync(fd, bytes, done);
+      for (let done = 0; done < bytes.length;) done += writeSync(fd, bytes, done);
       this.#calls.fsync(fd);
     } finally {
       closeSync(fd);

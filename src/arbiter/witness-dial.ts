@@ -85,7 +85,8 @@ export function dialWitness(
     servername: clusterId,
     secureContext: own.context,
     checkServerIdentity: (_host, { subject, raw }) => {
-      if (subject.CN !== witnessSubject(name)) return new Error(`${subject.CN} answered there`);
+      if (subject.CN !== witnessSubject(name))
+        return new Error(`${String(subject.CN)} answered there`);
       key = certifiedKey(raw);
       const why = whyNotAdmitted(options, key);
       return why === null ? undefined : new UnlistedKey(key, why);

@@ -79,7 +79,7 @@ async function exchange(options: WitnessOptions, order: Buffer): Promise<Exchang
   const chunks: AsyncIterator<Buffer> = socket[Symbol.asyncIterator]();
   const ask = async (question: Buffer): Promise<Reply> => {
     socket.write(question);
-    for (let received = Buffer.alloc(0); ; ) {
+    for (let received = Buffer.alloc(0); ;) {
       const chunk = await chunks.next();
       if (chunk.done === true) throw new Error('the connection was closed');
       received = Buffer.concat([received, chunk.value]);

@@ -129,7 +129,7 @@ export class WitnessRegister implements Register {
     this.#received = Buffer.alloc(0);
     // The connection does not keep the process running. A question that waits has a timer, which does.
     socket.unref();
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       if (attempt === this.#attempt) this.#take(bytes);
     });
     socket.on('error', (error) => {

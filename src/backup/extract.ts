@@ -68,7 +68,7 @@ async function select(from: Extraction, wanted: readonly string[]): Promise<Sele
 
 /** Holds restic to the speed of the disk, and counts its writes, which only newer versions report. */
 async function pace(restic: ChildProcess, folder: string, report: (bytes: number) => void) {
-  for (let flushed = 0; ; ) {
+  for (let flushed = 0; ;) {
     await delay(lookMs, null, { ref: false });
     const counters = await readFile(`/proc/${restic.pid}/io`, 'utf8').catch(() => null);
     if (counters === null || restic.exitCode !== null || restic.signalCode !== null) return;

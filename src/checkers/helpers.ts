@@ -41,12 +41,7 @@ class Helper {
   ask(request: string): Promise<Answer> {
     const known = this.#waiting.find((one) => one.request === request);
     if (known !== undefined) return known.answer;
-    let resolve: Waiting['resolve'] = () => undefined;
-    let reject: Waiting['reject'] = () => undefined;
-    const answer = new Promise<Answer>((yes, no) => {
-      resolve = yes;
-      reject = no;
-    });
+    const { promise: answer, resolve, reject } = Promise.withResolvers<Answer>();
     // The monitor that asked may have ended by then.
     answer.catch(() => undefined);
     const begunMs = performance.now();

@@ -96,8 +96,4 @@ export interface JournaldChannel extends Channel {
 }
 
 export type ChannelConfig =
-  | MailChannel
-  | SnmpChannel
-  | WebhookChannel
-  | ExecChannel
-  | JournaldChannel;
+  MailChannel | SnmpChannel | WebhookChannel | ExecChannel | JournaldChannel;

@@ -101,12 +101,7 @@ export interface AlertCommands {
 
 /** Why an alert has not been sent. */
 export type Reason =
-  | 'hold-down'
-  | 'silenced'
-  | 'part of another'
-  | 'another server'
-  | 'no route'
-  | 'planned';
+  'hold-down' | 'silenced' | 'part of another' | 'another server' | 'no route' | 'planned';
 
 /**
  * `begin`, `end`: an alert has begun or ended. `repeat`: it still lasts. `flapping`: it keeps beginning and ending, and

@@ -42,7 +42,7 @@ export function writeClaim(claim: Claim): Buffer {
 export function readClaim(data: Buffer): Claim | null {
   const strings: string[] = [];
   try {
-    for (const reader = new Reader(data); !reader.isAtEnd; ) {
+    for (const reader = new Reader(data); !reader.isAtEnd;) {
       strings.push(reader.take(reader.number(1)).toString('latin1'));
     }
   } catch {

@@ -63,7 +63,7 @@ async function exchange(to: DnsServer, message: Buffer): Promise<Buffer> {
       let received = Buffer.alloc(0);
       socket.on('error', reject);
       socket.on('close', () => reject(new Error('it has closed the connection')));
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         received = Buffer.concat([received, chunk]);
         const length = received.length < 2 ? Infinity : 2 + received.readUInt16BE(0);
         if (received.length >= length) resolve(received.subarray(2, length));

@@ -59,16 +59,15 @@ export class Redactor {
 
   constructor(secrets: Iterable<string>) {
     const all = new Set([...secrets].filter((one) => one.trim() !== '').flatMap(spellings));
-    const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
     const longestFirst = [...all, mark].sort((a, b) => b.length - a.length);
     const whole = longestFirst.map((one) =>
       one.length < shortChars
-        ? `(?:(?<![A-Za-z0-9])|(?<= -[A-Za-z]))${literal(one)}(?![A-Za-z0-9])`
-        : literal(one),
+        ? `(?:(?<![A-Za-z0-9])|(?<= -[A-Za-z]))${RegExp.escape(one)}(?![A-Za-z0-9])`
+        : RegExp.escape(one),
     );
     const begun = longestFirst
       .filter((one) => one.length > prefixChars && !/^(-----|https?:)/.test(one))
-      .map((one) => `${literal(one.slice(0, prefixChars))}[^\\s"<]*`);
+      .map((one) => `${RegExp.escape(one.slice(0, prefixChars))}[^\\s"<]*`);
     this.#known = new RegExp([...whole, ...begun].join('|'), 'g');
   }
 

@@ -21,7 +21,7 @@ export const setupErrors = {
     exit: 64,
   },
   'HF-SETUP-005': {
-    sentence: 'Holdfast needs Node.js 20.17 or newer, but {node} is Node.js {running}',
+    sentence: 'Holdfast needs Node.js 26 or newer, but {node} is Node.js {running}',
     hint: 'Use the Node.js with which Holdfast was built, or take the .deb, which brings its own.',
     exit: 64,
   },

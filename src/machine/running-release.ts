@@ -59,7 +59,7 @@ export async function releaseOfProcess(pid: number): Promise<Release | null> {
 
 /** Returns the holdfastd that has started this agent, directly or through a script. */
 export async function daemonPid(): Promise<number | null> {
-  for (let pid = process.ppid; pid > 1; ) {
+  for (let pid = process.ppid; pid > 1;) {
     const status = (await textOf(`/proc/${pid}/status`)) ?? '';
     if (/^Name:\tholdfastd$/m.test(status)) return pid;
     pid = Number(/^PPid:\t(\d+)$/m.exec(status)?.[1] ?? 0);

@@ -38,13 +38,7 @@ export const scriptNames = [
 export type ScriptName = (typeof scriptNames)[number];
 
 export type ScriptAction =
-  | 'start'
-  | 'stop'
-  | 'stopstart'
-  | 'stopwait'
-  | 'restart'
-  | 'swap'
-  | 'failover';
+  'start' | 'stop' | 'stopstart' | 'stopwait' | 'restart' | 'swap' | 'failover';
 
 export interface ScriptRun {
   readonly paths: Paths;

@@ -129,7 +129,7 @@ async function keep(folder: string, { path, before }: FileChange, accounts: Acco
   const owner = await ownerOf(path, before, accounts);
   makePrivateFolder(dirname(kept));
   inParent(path, (at) => place(kept, before, owner, at));
-  for (let dir = dirname(kept); dir !== dirname(folder); ) syncFolder((dir = dirname(dir)));
+  for (let dir = dirname(kept); dir !== dirname(folder);) syncFolder((dir = dirname(dir)));
 }
 
 const stagedIn = (folder: string, { content }: Entry): string =>

@@ -51,7 +51,7 @@ const chunk = Buffer.allocUnsafe(1 << 20);
 
 /** Each chunk is valid only until the next one is read. */
 export function* chunksOf(fd: number): Generator<Buffer> {
-  for (let size: number; (size = fs.readSync(fd, chunk)) > 0; ) yield chunk.subarray(0, size);
+  for (let size: number; (size = fs.readSync(fd, chunk)) > 0;) yield chunk.subarray(0, size);
 }
 
 export function checksumOfFile(fd: number): string {

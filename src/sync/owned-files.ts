@@ -63,7 +63,7 @@ export async function listOwnedFiles(
   fs.writeFileSync(whole, '');
   const searched = new Set<string>();
   // A nested subvolume is not among the mounts, and yet `-xdev` stops at it.
-  for (let starts = mounts.filter(isOwn).map(({ point }) => point); starts.length > 0; ) {
+  for (let starts = mounts.filter(isOwn).map(({ point }) => point); starts.length > 0;) {
     for (const start of starts) searched.add(start);
     const found = await find([
       ...[...starts, '-xdev', '(', ...either(pruned), ')', '-prune', '-o', '('],

@@ -141,7 +141,7 @@ export class Appender {
     this.#target = await this.#options.target(batch[0]?.key ?? 0, this.#target);
     const { handle, size } = this.#target;
     const bytes = Buffer.from(batch.map((line) => line.text).join(''));
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, size + done);
       done += bytesWritten;
     }

@@ -30,7 +30,7 @@ function* entriesOf(path: string, isRoot: boolean): Generator<Dirent> {
   try {
     // A link may have taken the place of the folder since that was listed.
     if (isRoot || lstatSync(path).isDirectory()) folder = opendirSync(path, { bufferSize: 256 });
-    for (let entry; (entry = folder?.readSync()); ) yield entry;
+    for (let entry; (entry = folder?.readSync());) yield entry;
   } catch {
     // The entries that were read so far still count.
   } finally {

@@ -32,7 +32,7 @@ export class FrameRecords {
 }
 
 function* framesOf(base64: string): Generator<CapturedFrame> {
-  for (let rest = Buffer.from(base64, 'base64'); rest.length >= headerBytes; ) {
+  for (let rest = Buffer.from(base64, 'base64'); rest.length >= headerBytes;) {
     const end = headerBytes + rest.readUInt32LE(8);
     const wallUs = rest.readUInt32LE(0) * 1e6 + rest.readUInt32LE(4);
     yield { wallUs, length: rest.readUInt32LE(12), bytes: rest.subarray(headerBytes, end) };

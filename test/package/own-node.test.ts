@@ -11,12 +11,16 @@ import { packageRoot } from '../../src/system/version.ts';
 
 const tool = (file: string): string => pathToFileURL(join(packageRoot, 'tools/lib', file)).href;
 const { runtimeOf, endedWarning } = (await import(tool('runtime.mjs'))) as {
-  runtimeOf: (path?: string) => { program: string; license: string; libraries: string[] };
+  runtimeOf: (
+    path?: string,
+    arch?: string,
+  ) => { program: string; license: string; libraries: string[] };
   endedWarning: (version: string, now?: Date) => string | null;
 };
 const { verified } = (await import(tool('conda.mjs'))) as {
   verified: (pins: Record<string, string>, cache: string) => unknown[];
 };
+const { runningNode } = (await import(tool('test-nodes.mjs'))) as { runningNode: () => string };
 
 const folder = mkdtempSync(join(tmpdir(), 'holdfast-node-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -27,9 +31,9 @@ function call(file: string, expression: string, env = process.env) {
   return spawnSync(process.execPath, ['-e', script], { encoding: 'utf8', env });
 }
 
-test('the pinned Node.js is version 24, and has the licenses of its libraries', () => {
+test('the pinned Node.js is version 26, and has the licenses of its libraries', () => {
   const { program, license } = runtimeOf();
-  assert.match(execFileSync(program, ['--version'], { encoding: 'utf8' }), /^v24\./);
+  assert.match(execFileSync(program, ['--version'], { encoding: 'utf8' }), /^v26\./);
   const text = readFileSync(license, 'utf8');
   assert.match(text, /^==== openssl=.*\s+Apache License/m);
   assert.match(text, /GCC RUNTIME LIBRARY EXCEPTION/);
@@ -65,6 +69,13 @@ test('without micromamba, the build names both ways to go on', () => {
   assert.match(stderr, /micromamba is not on the PATH\. Either install it.*\n.* --node FOLDER/);
 });
 
+test('a build for arm64 on amd64 asks for a Node.js', () => {
+  assert.throws(
+    () => runtimeOf(undefined, 'arm64'),
+    /needs Node\.js 26 .*\n.* --arch arm64 --node FOLDER/,
+  );
+});
+
 test('a named Node.js needs a license, headers for the addons, and no libnode', () => {
   const other = join(folder, 'bin/node');
   mkdirSync(join(folder, 'bin'));
@@ -84,7 +95,7 @@ test('a version that has ended is accepted with a warning', () => {
     assert.ok(endedWarning(`${major}.1.0`, new Date(`${day}T24:00Z`))?.includes(`since ${day}`));
   }
   const warning = endedWarning(process.versions.node);
-  const { status, stderr } = call('runtime.mjs', 'runtimeOf(process.execPath)');
+  const { status, stderr } = call('runtime.mjs', `runtimeOf('${runningNode()}')`);
   assert.deepEqual(
     [status, stderr],
     [0, warning === null ? '' : `holdfast: warning: ${warning}\n`],

@@ -140,7 +140,7 @@ describe('an update under load', { skip, timeout: 900_000 }, () => {
   });
 
   step(
-    'both servers install the next version with its newer Node.js, and nothing moves',
+    'both servers install the next version with its other Node.js, and nothing moves',
     async (t) => {
       await assertAgentsRun(process.versions.node);
       await installOnBoth(t, thisVersion, nextVersion);

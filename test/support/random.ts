@@ -4,7 +4,7 @@
  * timing of threads, processes and packets is left to chance. `npm run soak` explores new choices
  * with a seed from the clock. HOLDFAST_SEED repeats a seed that found a problem.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { seedSetting } from './seeds.ts';
 
 const judged = 20_260_711;

@@ -27,11 +27,11 @@ describe("the manual's installation on Debian 12", () => {
     await first.sh(`holdfast start ${name} -H '*'`);
   }
 
-  test('the servers run Linux 6.1 with AppArmor, and Holdfast runs on Node.js 24', async (t) => {
+  test('the servers run Linux 6.1 with AppArmor, and Holdfast runs on Node.js 26', async (t) => {
     const facts =
       'uname -r; aa-enabled; systemctl is-active apparmor; /usr/lib/holdfast/current/bin/node -v';
     for (const said of await cluster.onBoth((guest) => guest.sh(facts))) {
-      assert.match(said, /^6\.1\.\S+\nYes\nactive\nv24\./);
+      assert.match(said, /^6\.1\.\S+\nYes\nactive\nv26\./);
       t.diagnostic(said.replaceAll('\n', ', '));
     }
   });

@@ -116,7 +116,9 @@ describe('a volume on the kernel of Debian 12', () => {
     echo $(($(stat -f -c %b checked) / 256)); umount checked; rm check`;
 
   test(`${pulls} power pulls while it grows leave sound images with every confirmed file`, async (t) => {
-    const moments = fc.sample(fc.noBias(fc.integer({ min: 0, max: 1500 })), pulls);
+    const moments = await fc.sample(fc.noBias(fc.integer({ min: 0, max: 1500 })), {
+      numRuns: pulls,
+    });
     for (const [at, afterMs] of moments.entries()) {
       await guest.sh(`rm ${store}/volume.img; ${onVolume('mount', 64)}`);
       const steps = Array.from({ length: 13 }, (_, n) => onVolume('grow', 192 + 128 * n));

@@ -29,7 +29,7 @@ export const toolGroups = (arch) => [
 
 const libraries = [
   ...['libbpf-dev', 'libpcap0.8-dev', 'libssl-dev', 'libstdc++6', 'libxxhash-dev'],
-  'nlohmann-json3-dev',
+  ...['libatomic1', 'nlohmann-json3-dev'],
 ];
 
 /** Returns a folder with the headers and libraries of Debian 12 for arm64. */

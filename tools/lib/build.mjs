@@ -274,14 +274,13 @@ const programs = {
 };
 
 /** Returns a program that looks at the version of Node.js first. An old one would fail on the imports of the real one. */
-const guarded = (name) => `const [major, minor] = process.versions.node.split('.').map(Number);
-const isOld = major < ${nodeFloor[0]} || (major === ${nodeFloor[0]} && minor < ${nodeFloor[1]});
+const guarded = (name) => `const isOld = Number.parseInt(process.versions.node, 10) < ${nodeFloor};
 await import(isOld ? './old-node.js' : './${name}-main.js');
 `;
 
 /** The options of esbuild for a program that runs in Node.js. */
 export const bundleOptions = [
-  ...['--bundle', '--splitting', '--format=esm', '--platform=node', '--target=node20'],
+  ...['--bundle', '--splitting', '--format=esm', '--platform=node', '--target=node26'],
   '--log-level=warning',
   // CommonJS packages load the modules of Node with require().
   "--banner:js=import { createRequire as from } from 'node:module'; const require = from(import.meta.url);",

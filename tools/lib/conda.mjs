@@ -16,15 +16,20 @@ export const pinsFile = join(root, 'tools/runtime.json');
  */
 const serverPrefix = '/usr/lib';
 
+const gccNotice = (library) => (folder, version) =>
+  `${library} is part of GCC ${version}, copyright Free Software Foundation, Inc.\n` +
+  `Its source is at https://gcc.gnu.org/pub/gcc/releases/gcc-${version}/, and the recipe of\n` +
+  'this build is at https://github.com/conda-forge/ctng-compilers-feedstock.\n' +
+  'Its license is /usr/share/common-licenses/GPL-3, with the following exception.\n\n' +
+  filesBelow(join(folder, 'share/licenses'))
+    .map((file) => readFileSync(file, 'utf8'))
+    .join('\n');
+
 /** The terms of the packages that come without a file in info/licenses. */
 const notices = {
+  libgcc: gccNotice('libgcc'),
   libsqlite: () => 'SQLite is in the public domain: https://sqlite.org/copyright.html\n',
-  libstdcxx: (folder, version) =>
-    `libstdc++ is part of GCC ${version}, copyright Free Software Foundation, Inc.\n` +
-    `Its source is at https://gcc.gnu.org/pub/gcc/releases/gcc-${version}/, and the recipe of\n` +
-    'this build is at https://github.com/conda-forge/ctng-compilers-feedstock.\n' +
-    'Its license is /usr/share/common-licenses/GPL-3, with the following exception.\n\n' +
-    readFileSync(join(folder, 'share/licenses/libstdc++/RUNTIME.LIBRARY.EXCEPTION'), 'utf8'),
+  libstdcxx: gccNotice('libstdc++'),
 };
 
 /** Downloads and unpacks packages into a folder. Nothing is installed, so none of their scripts runs. */
@@ -32,7 +37,7 @@ function download(specs, cache) {
   if (spawnSync('micromamba', ['--version']).error !== undefined) {
     throw new StepError(
       'the package gets its Node.js from conda-forge, but micromamba is not on the PATH. Either install it ' +
-        '(https://mamba.readthedocs.io), or unpack Node.js 24 for Linux x64 from https://nodejs.org/en/download and run:\n' +
+        '(https://mamba.readthedocs.io), or unpack Node.js 26 for Linux x64 from https://nodejs.org/en/download and run:\n' +
         '  npm run package -- --node FOLDER/bin/node',
     );
   }

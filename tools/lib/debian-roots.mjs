@@ -21,14 +21,14 @@ mirror() {
 [ -n "$(mirror)" ] || { echo 'This machine has no apt source for Debian 12 (bookworm).' >&2; exit 1; }
 `;
 
-/** Defines `bootstrap SUITE FOLDER [PACKAGES]`. */
+/** Defines `bootstrap SUITE FOLDER [PACKAGES]`. The Node.js of this machine, which some tests mount, needs libatomic1. */
 const prelude = `${debianMirror}
 bootstrap() {
   rm -rf "$2"
   # A root directory that was not finished is made again, so nothing has to be synced.
   mkdir -p "$2/etc/dpkg/dpkg.cfg.d"
   echo force-unsafe-io > "$2/etc/dpkg/dpkg.cfg.d/unsafe"
-  debootstrap --variant=minbase "--include=adduser,curl,dbus,iproute2,procps,systemd,systemd-sysv\${3:+,$3}" "$1" "$2" "$(mirror)"
+  debootstrap --variant=minbase "--include=adduser,curl,dbus,iproute2,libatomic1,procps,systemd,systemd-sysv\${3:+,$3}" "$1" "$2" "$(mirror)"
   # The servers have no way out of their lab.
   : > "$2/etc/apt/sources.list"
   : > "$2/etc/resolv.conf"

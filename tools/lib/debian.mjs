@@ -158,7 +158,6 @@ export function buildPackages({ version, node, out, arch = ownArch }) {
       ...[
         `SOURCE_DATE_EPOCH=${seconds}`,
         `HOLDFAST_VERSION=${version}`,
-        `NODE_DEPENDS=${runtime.depends ?? ''}`,
         `SYSROOT=${arch === ownArch ? '' : sysroot()}`,
         'DEB_RULES_REQUIRES_ROOT=no',
       ],

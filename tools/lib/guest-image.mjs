@@ -60,7 +60,7 @@ ${finish}`;
 const arm64Script = `${downloadFunction}
 cd "$1"
 rm -rf system disk key key.pub debs initrd 4k 16k
-packages=adduser,dbus,iproute2,kmod,libbpf1,nodejs,openssh-server,procps,systemd,systemd-sysv
+packages=adduser,dbus,iproute2,kmod,libatomic1,libbpf1,openssh-server,procps,systemd,systemd-sysv
 debootstrap --foreign --arch=arm64 --variant=minbase --include=$packages trixie system "$(mirror)"
 
 add_kernel() {

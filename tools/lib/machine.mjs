@@ -7,14 +7,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root, say, StepError } from './step.mjs';
 
-export const nodeFloor = [20, 17];
+export const nodeFloor = 26;
 
 /** Throws if this Node is older than `engines` in package.json requires. */
 export function needNode(version = process.versions.node) {
-  const [major, minor] = version.split('.').map(Number);
-  if (major > nodeFloor[0] || (major === nodeFloor[0] && minor >= nodeFloor[1])) return;
+  if (Number.parseInt(version, 10) >= nodeFloor) return;
   throw new StepError(
-    `Node ${nodeFloor.join('.')} or newer is needed, this is ${version}. Debian and Ubuntu users ` +
+    `Node ${nodeFloor} or newer is needed, this is ${version}. Debian and Ubuntu users ` +
       'find packages of current versions at https://nodejs.org/en/download',
   );
 }

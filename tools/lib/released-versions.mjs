@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { quietly, root, say, StepError } from './step.mjs';
+import { runningNode } from './test-nodes.mjs';
 
 /** The commit that is version 1 of every format (docs/internals/formats.md). */
 export const firstCommit = '7f0991c';
@@ -50,7 +51,7 @@ export function whyNoFirstVersion() {
  * Unpacks the commit into `folder` and runs one of its own tools there. The native programs that only its tests use
  * are left out.
  */
-function buildInto(folder, { commit, tool, forTests, mends = {} }) {
+function buildInto(folder, { commit, tool, forTests, mends = {}, options = [] }) {
   const archive = join(folder, 'sources.tar');
   quietly(`${commit}: sources`, 'git', ['archive', `--output=${archive}`, commit]);
   quietly(`${commit}: unpack`, 'tar', ['-xf', archive, '-C', folder]);
@@ -62,7 +63,7 @@ function buildInto(folder, { commit, tool, forTests, mends = {} }) {
     );
   const targets = join(folder, 'binding.gyp');
   writeFileSync(targets, readFileSync(targets, 'utf8').replace(forTests, ''));
-  quietly(`${commit}: build`, process.execPath, [join(folder, tool)]);
+  quietly(`${commit}: build`, process.execPath, [join(folder, tool), ...options]);
 }
 
 /**
@@ -77,13 +78,15 @@ export function firstVersion() {
 }
 
 /** Like `firstVersion`, for the later ones. Their packages are in `build/packages` of the folder. */
-export const secondVersion = () => packagedOnce('build/second-version', secondCommit);
+export const secondVersion = () =>
+  packagedOnce('build/second-version', secondCommit, { options: ['--node', runningNode()] });
 export const thirdVersion = () => packagedOnce('build/third-version', thirdCommit);
-export const fourthVersion = () => packagedOnce('build/fourth-version', fourthCommit, fourthMends);
+export const fourthVersion = () =>
+  packagedOnce('build/fourth-version', fourthCommit, { mends: fourthMends });
 
-function packagedOnce(folder, commit, mends) {
+function packagedOnce(folder, commit, more) {
   const forTests = /^.*test\/tools\/tools\.gypi.*\n/gm;
-  return builtOnce(join(root, folder), { commit, tool: 'tools/package.mjs', forTests, mends });
+  return builtOnce(join(root, folder), { commit, tool: 'tools/package.mjs', forTests, ...more });
 }
 
 function builtOnce(folder, recipe) {

@@ -1,14 +1,13 @@
 /** Provides the Node.js of a package, and the addons that must be compiled for it. The engines fit every version. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { compilerVariables, emulator, ownArch, sysroot } from './architecture.mjs';
 import { addons, compileAddon, filesBelow, hardeningFile } from './build.mjs';
 import { fetchNode, pinsFile } from './conda.mjs';
 import { kept } from './kept.mjs';
-import { needNode } from './machine.mjs';
+import { needNode, nodeFloor } from './machine.mjs';
 import { root, StepError } from './step.mjs';
-import { unpackSysroot } from './sysroot.mjs';
 
 /** Returns the last day on which a major version of Node.js gets security fixes, by the schedule of nodejs/Release. */
 function endOfLife(major) {
@@ -56,20 +55,15 @@ function pinnedNode() {
   };
 }
 
-/**
- * Returns the Node.js of Debian 13 for arm64. Its program only calls libnode, which stays Debian's.
- * The name of that package pins the interface for which the addons are compiled.
- */
-function debianNode() {
-  const recipes = ['runtime.mjs', 'sysroot.mjs'].map((file) => join(root, 'tools/lib', file));
-  const folder = kept('node-arm64', recipes, (to) => {
-    unpackSysroot(to, 'trixie', ['nodejs', 'libnode-dev', 'libpcap0.8t64']);
-    for (const name of ['uv', 'uv.h'])
-      symlinkSync(`../${name}`, join(to, 'usr/include/node', name));
-  });
-  const node = identify(join(folder, 'usr/bin/node'), 'arm64', emulator(folder));
-  const license = join(folder, 'usr/share/doc/nodejs/copyright');
-  return { ...node, libraries: [], license, depends: `libnode${node.abi} (>= ${node.version})` };
+/** Only amd64 has a pinned Node.js. A machine of another architecture ships the one that runs the build. */
+function usualNode(arch) {
+  if (arch === 'amd64') return pinnedNode();
+  if (arch === ownArch) return namedNode(process.execPath, arch);
+  throw new StepError(
+    `the package for ${arch} needs Node.js ${nodeFloor} for that architecture, which Debian does not have. ` +
+      'Unpack it from https://nodejs.org/en/download, and run:\n' +
+      `  npm run package -- --arch ${arch} --node FOLDER/bin/node`,
+  );
 }
 
 function namedNode(path, arch) {
@@ -78,7 +72,7 @@ function namedNode(path, arch) {
   if (/libnode\b/.test(linked.stdout ?? '')) {
     throw new StepError(
       `${path} needs the library libnode of its distribution, so it cannot be part of the package. ` +
-        'Leave out --node, or name a build from https://nodejs.org/en/download',
+        'With --node, name a build from https://nodejs.org/en/download',
     );
   }
   const places = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright'];
@@ -127,11 +121,10 @@ function compileAddons({ version, prefix }, arch) {
  * @param {string} [path]
  * @param {string} [arch]
  * @returns {{ version: string, program: string, libraries: string[], license: string, addonsRoot: string,
- *   command: string[], pins?: Record<string, string>, depends?: string }}
+ *   command: string[], pins?: Record<string, string> }}
  */
 export function runtimeOf(path, arch = ownArch) {
-  const usualNode = arch === 'amd64' ? pinnedNode : debianNode;
-  const node = path === undefined ? usualNode() : namedNode(path, arch);
+  const node = path === undefined ? usualNode(arch) : namedNode(path, arch);
   const isCompiled =
     path !== undefined && arch === ownArch && node.abi === process.versions.modules;
   const addonsRoot = isCompiled ? root : compileAddons(node, arch);
@@ -139,8 +132,7 @@ export function runtimeOf(path, arch = ownArch) {
   if (loads.status !== 0) {
     throw new StepError(`the addons do not load in ${node.program}:\n${loads.stderr}`);
   }
-  // Debian's library gets its fixes through apt.
-  const warning = node.depends === undefined ? endedWarning(node.version) : null;
+  const warning = endedWarning(node.version);
   if (warning !== null) process.stderr.write(`holdfast: warning: ${warning}\n`);
   return { ...node, addonsRoot };
 }

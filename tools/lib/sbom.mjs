@@ -68,14 +68,12 @@ const pinnedParts = ['ares', 'brotli', 'icu', 'nghttp2', 'openssl', 'sqlite', 'u
 const npmParts = ['acorn', 'amaro', 'undici'];
 
 /** Returns a Node.js of `runtimeOf` with its libraries. */
-export function nodeComponents({ version, command: [program, ...args], pins, depends }) {
+export function nodeComponents({ version, command: [program, ...args], pins }) {
   const node = {
     ...component('generic', 'node', version, 'MIT'),
     type: 'application',
     cpe: `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`,
   };
-  // All the rest is in Debian's libnode.
-  if (depends !== undefined) return [node];
   const versions = execFileSync(program, [...args, '-p', 'JSON.stringify(process.versions)']);
   const leftOut = pins === undefined ? notParts : [...notParts, ...pinnedParts];
   const parts = Object.entries(JSON.parse(versions))

@@ -23,7 +23,9 @@ export function translateStacks({ type, data }) {
   if (type === 'test:stderr') data.message = inSources(data.message);
   const errors = new Set([data.details?.error]);
   for (const error of errors) {
-    if (typeof error?.stack === 'string') Reflect.set(error, 'stack', inSources(error.stack));
+    // An error from another process has a stack that cannot be assigned to.
+    if (typeof error?.stack === 'string')
+      Reflect.defineProperty(error, 'stack', { value: inSources(error.stack) });
     errors.add(error?.cause);
   }
 }

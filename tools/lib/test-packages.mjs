@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { filesBelow, hashOf } from './build.mjs';
 import { buildPackages, debName, packageNames, sourceDate } from './debian.mjs';
 import { quietly, root, say, StepError } from './step.mjs';
+import { arm64Node, runningNode } from './test-nodes.mjs';
 
 const folder = join(root, 'build/test-packages');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -44,7 +45,7 @@ export function testPackages() {
     buildPackages({ version: each, out: folder });
   }
   // The test of updates begins with the Node.js of the checkout.
-  buildPackages({ version, node: process.execPath, out: join(folder, 'own-node') });
+  buildPackages({ version, node: runningNode(), out: join(folder, 'own-node') });
   writeFileSync(dateFile, String(sourceDate()));
   writeFileSync(stamp, hash);
 }
@@ -53,7 +54,7 @@ export function testPackages() {
 export function arm64TestPackages() {
   const files = packageNames.map((name) => debName(name, version, 'arm64'));
   if (!files.every((file) => existsSync(join(folder, file))))
-    buildPackages({ version, arch: 'arm64', out: folder });
+    buildPackages({ version, node: arm64Node(), arch: 'arm64', out: folder });
   lintian(files);
 }
 

@@ -174,7 +174,7 @@ async function runFile(file, verdict, show) {
 
 /** Repeats one test of a file until it has a result, and counts that. Returns a line for the report. */
 async function repeat(file, name, verdict) {
-  const testNamePatterns = [new RegExp(`^${name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`)];
+  const testNamePatterns = [new RegExp(`^${RegExp.escape(name)}$`)];
   let result;
   for (let left = repeats; left > 0; left--) {
     const ends = [];

@@ -181,7 +181,7 @@ export class Groups {
 
   async #until(limitMs: number, isSo: () => boolean): Promise<void> {
     const { nowMs } = this.#ports;
-    for (const byMs = nowMs() + limitMs; !isSo() && nowMs() < byMs; ) await delay(waitMs);
+    for (const byMs = nowMs() + limitMs; !isSo() && nowMs() < byMs;) await delay(waitMs);
   }
 }
 

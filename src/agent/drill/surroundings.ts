@@ -72,7 +72,7 @@ async function closureOf(names: readonly string[]) {
   const needed = await readUnits(names, { properties, timeoutMs });
   const skipped: string[] = [];
   const seen = new Set(needed.map(({ id }) => id));
-  for (let done = 0; done < needed.length; ) {
+  for (let done = 0; done < needed.length;) {
     const next = [...new Set(needed.slice(done).flatMap(({ words }) => words(...needing)))].filter(
       (name) =>
         !seen.has(name) && /\.(?:service|socket|target)$/.test(name) && !bootTarget.test(name),

@@ -99,7 +99,7 @@ export class UnitSteps {
       const known = all.map(({ field }) => Number(field('CPUUsageNSec'))).filter((ns) => ns > 0);
       return known.length === 0 ? Number.NaN : known.reduce((sum, ns) => sum + ns) / 1e6;
     };
-    for (let formerMs = await usedMs(); ; ) {
+    for (let formerMs = await usedMs(); ;) {
       await delay(periodMs, null, { ref: false });
       const nowMs = await usedMs();
       if (Math.abs(nowMs - formerMs) < periodMs * idleShare) return;

@@ -308,7 +308,7 @@ function readSegment(bytes: Buffer): {
   let damaged = 0;
   let wholeBytes = 0;
   let badSinceWhole = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = bytes.indexOf(0x0a, at);
     if (end < 0) break;
     const record = readLine(bytes.toString('utf8', at, end));

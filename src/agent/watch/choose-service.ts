@@ -49,7 +49,7 @@ function nearestTo(services: readonly RunningService[], wanted: string): string 
     (name) => wanted.length > 2 && name.toLowerCase().includes(wanted),
   );
   const near = new Set(containing.slice(0, nearestMax));
-  for (let left = new Set(names); near.size < nearestMax; ) {
+  for (let left = new Set(names); near.size < nearestMax;) {
     const next = nearest(wanted, left);
     if (next === null) break;
     near.add(next);

@@ -39,7 +39,7 @@ export function quote(answer: string, secrets: readonly string[] = []): string {
   const pattern = parts
     .filter((part) => part !== '')
     .toSorted((a, b) => b.length - a.length)
-    .map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+    .map((part) => RegExp.escape(part))
     .join('|');
   const hidden = pattern === '' ? answer : answer.replace(new RegExp(pattern, 'gi'), '***');
   return cut(oneLine(hidden).replace(/ +/g, ' '), quoteBytesMax);

@@ -202,7 +202,7 @@ async function withProgress(
   work: Promise<Protected>,
 ): Promise<Protected> {
   const pace = new Pace(lookMs);
-  for (let last = '', nextMs = 0; ; ) {
+  for (let last = '', nextMs = 0; ;) {
     const result = await within(pace.pauseMs, work, () => null);
     if (result !== null) return result;
     const all = await pace

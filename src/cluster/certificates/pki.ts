@@ -110,7 +110,7 @@ export const caSubject = (cluster: string): string => `Holdfast cluster ${cluste
 /** Creates a new cluster CA. */
 export async function makeCa(cluster: string): Promise<KeyPair> {
   const x509 = await loadX509();
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const keys = await crypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
     name: [{ CN: [caSubject(cluster)] }],
@@ -157,7 +157,7 @@ export async function makeRequest(
   node: string,
   role: Role = 'node',
 ): Promise<{ key: string; request: string }> {
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const keys = await crypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   return { key: await exportKey(keys.privateKey), request: await requestFor(node, role, keys) };
 }
 
@@ -166,7 +166,7 @@ export async function renewRequest(node: string, key: string): Promise<string> {
   const privateKey = createPrivateKey(key);
   const pkcs8 = privateKey.export({ type: 'pkcs8', format: 'der' });
   const spki = createPublicKey(privateKey).export({ type: 'spki', format: 'der' });
-  const { subtle } = webcrypto;
+  const { subtle } = crypto;
   return requestFor(node, 'node', {
     privateKey: await subtle.importKey('pkcs8', pkcs8, algorithm, false, ['sign']),
     publicKey: await subtle.importKey('spki', spki, algorithm, true, ['verify']),
@@ -176,7 +176,7 @@ export async function renewRequest(node: string, key: string): Promise<string> {
 async function requestFor(
   node: string,
   role: Role,
-  keys: webcrypto.CryptoKeyPair,
+  keys: { publicKey: CryptoKey; privateKey: CryptoKey },
 ): Promise<string> {
   checkNodeName(node);
   const x509 = await loadX509();
@@ -264,7 +264,7 @@ async function issue(ca: KeyPair, publicKey: PublicKey, holder: Holder): Promise
   const { node, addrs, role, formerNames } = holder;
   const x509 = await loadX509();
   const caCert = new x509.X509Certificate(ca.cert);
-  const signingKey = await webcrypto.subtle.importKey(
+  const signingKey = await crypto.subtle.importKey(
     'pkcs8',
     createPrivateKey(ca.key).export({ type: 'pkcs8', format: 'der' }),
     algorithm,

@@ -211,7 +211,7 @@ export class KeyExchange {
       const first = Buffer.from(keyring.keys.secret).toString('hex');
       const wanted = mayLeave ? state.secret.value : first;
       let { heartbeats } = state;
-      for (let next; (next = nextHeartbeats(heartbeats, wanted)) !== null; ) {
+      for (let next; (next = nextHeartbeats(heartbeats, wanted)) !== null;) {
         heartbeats = next;
         if (reports.length > 0) break;
       }

@@ -1,5 +1,4 @@
 /** Makes the certificate of the console, in a process of its own (system/subprocess.ts). */
-import { webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import { exportKey, type KeyPair, loadX509, serial } from '../certificates/pki.ts';
 
@@ -20,7 +19,7 @@ export interface CertificateOrder {
 /** Creates a key on the curve P-256, and a certificate that it signs itself. */
 export async function signCertificate({ hosts, nowMs }: CertificateOrder): Promise<KeyPair> {
   const x509 = await loadX509();
-  const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
+  const keys = await crypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
     name: [{ CN: ['Holdfast console'] }],

@@ -184,7 +184,7 @@ export function groupServices(
   socketsOf: ReadonlyMap<number, readonly Socket[]>,
   units: ReadonlyMap<string, UnitFacts>,
 ): readonly Service[] {
-  const groups = groupBy(members, ({ unit, name }) => unit ?? `/${name}`);
+  const groups = Map.groupBy(members, ({ unit, name }) => unit ?? `/${name}`);
   const services = [...groups.values()].map((group): Service => {
     const unit = group[0]?.unit ?? null;
     const processes = group.toSorted((a, b) => a.pid - b.pid);
@@ -223,22 +223,11 @@ function mainOf(processes: readonly ServiceProcess[], mainPid: number): ServiceP
 }
 
 function portsOf(sockets: readonly Socket[]): readonly ServicePort[] {
-  const groups = groupBy(sockets, ({ protocol, port }) => `${protocol} ${port}`);
+  const groups = Map.groupBy(sockets, ({ protocol, port }) => `${protocol} ${port}`);
   return [...groups.values()]
     .map((group) => {
       const { protocol = 'tcp', port = 0 } = group[0] ?? {};
       return { protocol, port, addrs: [...new Set(group.map(({ addr }) => addr))].toSorted() };
     })
     .toSorted((a, b) => a.protocol.localeCompare(b.protocol) || a.port - b.port);
-}
-
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): ReadonlyMap<string, T[]> {
-  const groups = new Map<string, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
 }

@@ -137,12 +137,7 @@ export type EngineOrder =
   | { readonly what: 'close' };
 
 export type ScriptName =
-  | 'prestart'
-  | 'start_prim'
-  | 'stop_prim'
-  | 'start_second'
-  | 'stop_second'
-  | 'poststop';
+  'prestart' | 'start_prim' | 'stop_prim' | 'start_second' | 'stop_second' | 'poststop';
 
 export type ArbiterAnswer =
   /** The answer to a read; null if there is no record. `why` warns that no swap could be stored, which the core ignores. */

@@ -55,7 +55,7 @@ const shapeOf = (path: string): string =>
 /** Returns the name that the other server would give to a file below `dir`. */
 function asNamedThere(path: string, dir: string, here: DataUse, there: DataUse): string {
   const renamed = here.identity.reduce((text, own, at) => {
-    const word = new RegExp(`(?<![\\da-z])${own.replace(/\W/g, '\\$&')}(?![\\da-z])`, 'gi');
+    const word = new RegExp(`(?<![\\da-z])${RegExp.escape(own)}(?![\\da-z])`, 'gi');
     return own === '' ? text : text.replace(word, () => there.identity[at] || own);
   }, path.slice(dir.length));
   return dir + renamed;

@@ -28,10 +28,7 @@ export interface Stray {
 export type Answer = boolean | null;
 
 export type Verdict =
-  | 'accept'
-  | 'drop'
-  | 'return'
-  | { readonly jump: string; readonly isGoto?: boolean };
+  'accept' | 'drop' | 'return' | { readonly jump: string; readonly isGoto?: boolean };
 
 export interface Rule {
   readonly answers: readonly Answer[];

@@ -71,7 +71,9 @@ describe('agents that are killed', { skip, timeout: 120_000 + rounds * 20_000 },
 
   test('lose no begin and no end, and keep their order', async (t) => {
     const received = await receiveAlerts(cluster, 'holddown="0s" calm="0s" flapcount="0"');
-    const pausesMs = fc.sample(fc.noBias(fc.integer({ min: 0, max: 400 })), servers * rounds);
+    const pausesMs = await fc.sample(fc.noBias(fc.integer({ min: 0, max: 400 })), {
+      numRuns: servers * rounds,
+    });
     await Promise.all(
       cluster.hosts.map((host, at) => work(host, pausesMs.slice(at * rounds, (at + 1) * rounds))),
     );

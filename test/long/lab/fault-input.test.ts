@@ -64,7 +64,7 @@ describe('bad input and broken surroundings', { skip, timeout: 300_000 }, () => 
     const from = await counters(host, metric);
     return async () => {
       let now: Record<string, number> = {};
-      for (const end = performance.now() + 10_000; performance.now() < end; ) {
+      for (const end = performance.now() + 10_000; performance.now() < end;) {
         now = await counters(host, metric);
         const done = Object.entries(by).every(
           ([what, rise]) => (now[what] ?? 0) - (from[what] ?? 0) >= rise,

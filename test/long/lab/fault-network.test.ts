@@ -62,7 +62,7 @@ describe('faults of networks', { skip, timeout: 300_000 }, () => {
     const traffic = await Traffic.start(farm, { timeoutMs: 900 });
     // If the machine itself stands still, leases rightly expire. Such a part of the minute shows nothing.
     let spoilt = 0;
-    for (let parts = 0; parts < 6; ) {
+    for (let parts = 0; parts < 6;) {
       const stalls = await watchStalls(farm.cluster);
       const epochs = await calm(farm, all);
       await traffic.mark();

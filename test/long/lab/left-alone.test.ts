@@ -51,8 +51,8 @@ describe('what is well is left alone', { skip, timeout: 900_000 }, () => {
       }),
     );
     await world.client.applyConfig('nginx', xml);
-    // Node.js 24 calls its process MainThread.
-    const agent = await world.sh('ps -C node,MainThread -o rss=');
+    // Node.js names its process after its main thread.
+    const agent = await world.sh('ps -C node-MainThread -o rss=');
     assert.ok(Number(agent) < 400_000, `the agent uses ${agent.trim()} KiB`);
   });
 

@@ -79,7 +79,9 @@ describe('releases', { skip: lacksForSystemd('busybox-static'), timeout: 1_800_0
       fc.integer({ min: 2, max: steps.length }),
       fc.integer({ min: 0, max: 150 }),
     );
-    for (const [at, [step, afterMs]] of fc.sample(fc.noBias(moment), 20).entries()) {
+    for (const [at, [step, afterMs]] of (
+      await fc.sample(fc.noBias(moment), { numRuns: 20 })
+    ).entries()) {
       const n = at + 3;
       await world.standby.boot();
       await world.rejoin(world.standby);

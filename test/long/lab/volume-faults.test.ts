@@ -122,7 +122,9 @@ describe('faults of a volume', { skip, timeout: 600_000 + pulls * 60_000 }, () =
   test(`${pulls} power pulls, some of them during a resync, lose no confirmed file`, async (t) => {
     const secondPulls: string[] = [];
     const moment = fc.tuple(fc.integer({ min: 0, max: 1500 }), fc.boolean());
-    for (const [at, [afterMs, isTwice]] of fc.sample(fc.noBias(moment), pulls).entries()) {
+    for (const [at, [afterMs, isTwice]] of (
+      await fc.sample(fc.noBias(moment), { numRuns: pulls })
+    ).entries()) {
       const [primary, standby] = await roles(pair);
       const churn = `cd ${volume}; while :; do rm -rf tree; cp -r /usr/include/linux tree; done`;
       await primary.spawn(['sh', '-c', churn], { stdio: 'ignore' });

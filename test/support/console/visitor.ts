@@ -38,7 +38,7 @@ export class Visitor {
 
 /** Opens a page of a console, which takes a moment to start after the first invitation. */
 async function open(page: Page, link: string): Promise<void> {
-  for (const end = performance.now() + 60_000; ; ) {
+  for (const end = performance.now() + 60_000; ;) {
     try {
       await page.goto(link);
       return;

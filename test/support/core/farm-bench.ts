@@ -232,7 +232,7 @@ export class Bench {
   }
 
   finishInstalls(node: number): void {
-    for (let i = 0; i < this.waiting.length; ) {
+    for (let i = 0; i < this.waiting.length;) {
       const entry = this.waiting[i];
       if (entry?.node !== node) {
         i++;

@@ -12,7 +12,7 @@ function receive(socket: Socket): Promise<Buffer> {
   socket.on('error', () => undefined);
   return new Promise((resolve) => {
     let all = Buffer.alloc(0);
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       all = Buffer.concat([all, chunk]);
       if (all.length > 2 && all.length === 2 + all.readUInt16BE(0)) resolve(all.subarray(2));
     });

@@ -236,7 +236,7 @@ export function loadedBy(program: string, files: readonly Source[]): ReadonlySet
 export function circles(files: readonly Source[]): Finding[] {
   const open = new Map(files.map((source) => [source.path, new Set(loads(source))]));
   // A file that loads none of the remaining files is not part of a circle.
-  for (let before = Infinity; open.size < before; ) {
+  for (let before = Infinity; open.size < before;) {
     before = open.size;
     for (const [path, targets] of open) {
       if (![...targets].some((target) => open.has(target))) open.delete(path);

@@ -22,10 +22,6 @@ const say = (kind: 'w' | 'u', answer: string): boolean =>
 
 /**
  * Writes until the connection fails or an answer does not arrive. Returns the number of the next record.
- *
- * The time limit uses its own timer. A signal of AbortSignal.timeout that is only referenced by
- * AbortSignal.any can be garbage-collected in Node 20, and then never fires. If a server accepted a
- * record and then lost its power, the client, and with it the whole test run, would wait forever.
  */
 async function session(socket: Socket, writer: number, first: number): Promise<number> {
   const stop = new AbortController();

@@ -73,7 +73,7 @@ export class SystemdHost extends Host {
   private init: ProcessId | null = null;
   private launcher: HostProcess | null = null;
 
-  protected constructor({ lab, name }: Host) {
+  constructor({ lab, name }: Host) {
     super(lab, name);
     const owner = processId(process.pid) ?? '';
     this.group = join(cgroupRoot(), `${cgroupPrefix}${owner}.${basename(lab.dir)}.${name}`);

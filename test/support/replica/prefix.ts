@@ -25,13 +25,7 @@ export function randomOf(seed: number): (limit: number) => number {
 
 /** A disturbance in the middle of a history. */
 export type Disturbance =
-  | 'none'
-  | 'cut by a'
-  | 'cut by b'
-  | 'worker of a'
-  | 'worker of b'
-  | 'holder of a'
-  | 'holder of b';
+  'none' | 'cut by a' | 'cut by b' | 'worker of a' | 'worker of b' | 'holder of a' | 'holder of b';
 /** The end of a run: a clean stop, or the order in which the servers are killed. */
 export type Ending = 'in order' | 'b killed' | 'a killed' | 'a killed, then b';
 

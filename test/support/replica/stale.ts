@@ -38,7 +38,7 @@ const blockUp = (at: number): number => Math.ceil(at / block) * block;
 export async function putOlderLap(path: string): Promise<boolean> {
   const journal = await readFile(path);
   const writes: { at: number; lsn: number }[] = [];
-  for (let at = 0; at < journal.length; ) {
+  for (let at = 0; at < journal.length;) {
     const first = headAt(journal, at);
     if (first === null) break;
     writes.push({ at, lsn: first.lsn });

@@ -38,7 +38,7 @@ function isPlanted(added: number, planted: number, late = 0): void {
 
 test('micro: a function that takes 300 us longer', () => {
   const wait = (us: number) => () => {
-    for (const end = performance.now() + us / 1000; performance.now() < end; );
+    for (const end = performance.now() + us / 1000; performance.now() < end;);
   };
   // The minimum of many short samples is the one that no other process has disturbed.
   const time = (us: number) =>

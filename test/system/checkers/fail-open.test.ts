@@ -90,7 +90,7 @@ test('a member that does not tell counts as before, or else as healthy', async (
   world.statuses = [502, 502];
   await world.until('alert,alert');
   world.isConnected = false;
-  for (world.requests[0] = 0; world.requests[0] < 3; ) await delay(20);
+  for (world.requests[0] = 0; world.requests[0] < 3;) await delay(20);
   assert.equal(world.closings, 0);
   world.statuses[0] = 200;
   await world.until('up,alert');

@@ -182,7 +182,7 @@ describe('the manual', { timeout: 240_000 }, () => {
         .filter((name) => !/^(internals|decisions|dependencies|\.\.\/(?!CHANGELOG))/.test(name))
         .map((name) => `${onDisk}${name.replace('../CHANGELOG', 'changelog')}.html`);
       const read: string[] = [];
-      for (const next = page.locator('a[rel=next]'); (await next.count()) > 0; ) {
+      for (const next = page.locator('a[rel=next]'); (await next.count()) > 0;) {
         read.push(new URL((await next.getAttribute('href')) ?? '', page.url()).href);
         await page.goto(read.at(-1) ?? '');
         const width = `document.documentElement.scrollWidth`;

@@ -66,7 +66,7 @@ describe('holdfastd', { skip, ...slow }, () => {
   it('stops standing in for a replaced agent when a peer relies on that agent alone', async () => {
     let pid = 0;
     // The exit is a planned one only if holdfastd has heard before that the agent is ready.
-    for (let isPlanned = false; !isPlanned; ) {
+    for (let isPlanned = false; !isPlanned;) {
       a.send({ op: 'ready' });
       await a.stats();
       a.send({ op: 'exit', code: 75 });

@@ -15,9 +15,6 @@ import { lacksForLab } from '../../support/privileges.ts';
 
 const skip = lacksForLab();
 
-// Node.js 20 can crash if it collects the objects of an addon during its teardown, which this skips.
-process.once('exit', () => process.exit());
-
 function makeDevice(): void {
   loadFilterAddon().sandbox();
   execSync('ip link add name a up type veth peer name b && ip addr add 192.0.2.1/24 dev a');

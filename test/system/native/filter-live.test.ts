@@ -215,7 +215,7 @@ describe('the filter on a cable', { skip }, async () => {
       pair.lease(true);
       // The rule applies for 100 ms. On a busy machine, it may take several tries to stay within
       // that time.
-      for (let tookMs = Infinity; tookMs >= 100; ) {
+      for (let tookMs = Infinity; tookMs >= 100;) {
         const began = performance.now();
         const local = Number(await pair.ask({ op: 'connect', addr: near.vip4, port: tcpPort }));
         await pair.ask({ op: 'reset', local });

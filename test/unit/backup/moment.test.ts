@@ -65,7 +65,7 @@ test('nothing is guessed', () => {
     for (const text of texts) assert.throws(() => parseTime(text, nowMs), { code }, text);
 });
 
-test('the time that is shown for a backup chooses it, in every zone', () => {
+test('the time that is shown for a backup chooses it, in every zone', async () => {
   const zones = ['UTC', 'America/St_Johns', 'Australia/Lord_Howe', 'Pacific/Kiritimati'];
   const instants = fc.integer({ min: nowMs - 1e11, max: nowMs });
   const chooses = fc.property(fc.constantFrom(...zones), instants, (zone, wallMs) => {
@@ -76,10 +76,10 @@ test('the time that is shown for a backup chooses it, in every zone', () => {
     const bare = shown.slice(0, 19);
     assert.equal(zonedTime(parseTime(bare, nowMs)).slice(0, 19), bare);
   });
-  fc.assert(chooses);
+  await fc.assert(chooses);
 });
 
-test('any mixture of words is a time in the past, or is refused with a code', () => {
+test('any mixture of words is a time in the past, or is refused with a code', async () => {
   const words = '14:02 9 pm ago h - last mon may 2026-11-04 0000-01-01 z +01 today'.split(' ');
   const texts = fc.array(fc.constantFrom(...words), { maxLength: 4 });
   const isJudged = fc.property(texts, fc.constantFrom('', ' '), (parts, gap) => {
@@ -89,7 +89,7 @@ test('any mixture of words is a time in the past, or is refused with a code', ()
       return error instanceof HoldfastError;
     }
   });
-  fc.assert(isJudged);
+  await fc.assert(isJudged);
 });
 
 test('a backup after the time is never chosen, however near it is', () => {

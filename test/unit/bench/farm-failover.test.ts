@@ -186,8 +186,8 @@ describe('percentiles', () => {
 
   test('no values, no percentile', () => assert.ok(Number.isNaN(percentile([], 0.5))));
 
-  test('a part q of the values is not above it, and it is one of them', () => {
-    fc.assert(
+  test('a part q of the values is not above it, and it is one of them', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 1000 }), { minLength: 1, maxLength: 50 }),
         fc.double({ min: 0.01, max: 1, noNaN: true }),

@@ -27,8 +27,8 @@ import { fc } from '../../support/random.ts';
 const mib = 1 << 20;
 
 describe('which blocks change', () => {
-  test('as many as were asked for, each once, the same for a seed', () => {
-    fc.assert(
+  test('as many as were asked for, each once, the same for a seed', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 5000 }),
         fc.double({ min: 0.001, max: 1, noNaN: true }),

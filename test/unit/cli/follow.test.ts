@@ -13,8 +13,8 @@ describe('newLines', () => {
     assert.deepEqual(newLines(['a', 'a'], ['a', 'a', 'b', 'a', 'a']), ['b', 'a', 'a']);
   });
 
-  test('a log of distinct lines, seen through windows, comes out whole and once', () => {
-    fc.assert(
+  test('a log of distinct lines, seen through windows, comes out whole and once', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 9 }), { maxLength: 20 }),
         fc.integer({ min: 10, max: 30 }),

@@ -162,8 +162,8 @@ describe('the parsers', () => {
       diag.configure({ enabled: false });
     }
   });
-  it('never throw, on any text', () => {
-    fc.assert(
+  it('never throw, on any text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => {
         holds(parseModule(text));
         holds(parseClusterConfig(text));
@@ -171,36 +171,36 @@ describe('the parsers', () => {
       { numRuns: 300 },
     );
   });
-  it('never throw, on damaged files', () => {
-    fc.assert(
+  it('never throw, on damaged files', async () => {
+    await fc.assert(
       fc.property(mutated(moduleXml), (text) => holds(parseModule(text))),
       { numRuns: 400 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(mirrorXml), (text) => holds(parseModule(text))),
       { numRuns: 300 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(clusterXml), (text) => holds(parseClusterConfig(text))),
       { numRuns: 300 },
     );
   });
-  it('never throw, on wrong values', () => {
-    fc.assert(
+  it('never throw, on wrong values', async () => {
+    await fc.assert(
       fc.property(revalued(moduleXml), (text) => holds(parseModule(text))),
       { numRuns: 400 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(revalued(mirrorXml), (text) => holds(parseModule(text))),
       { numRuns: 400 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(revalued(clusterXml), (text) => holds(parseClusterConfig(text))),
       { numRuns: 300 },
     );
   });
-  it('read what renderClusterXml writes', () => {
-    fc.assert(
+  it('read what renderClusterXml writes', async () => {
+    await fc.assert(
       fc.property(source, (wanted) => {
         const read = config(parseClusterConfig(renderClusterXml(wanted)));
         assert.deepEqual(

@@ -55,8 +55,8 @@ describe('durations', () => {
     assert.deepEqual(parseDuration('365d', 's'), { ok: true, ms: durationMsMax });
     assert.deepEqual(parseDuration('366d', 's'), { ok: false, why: 'too_long' });
   });
-  it('are written so that they read back the same', () => {
-    fc.assert(
+  it('are written so that they read back the same', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: durationMsMax }), (ms) => {
         assert.deepEqual(parseDuration(formatDuration(ms), 'ms'), { ok: true, ms });
       }),

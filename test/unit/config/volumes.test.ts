@@ -77,10 +77,10 @@ describe('<volume>', () => {
     assert.deepEqual(plannedVolumes({ directories }), volumesOf(read));
   });
 
-  it('gives different directories different stores', () => {
+  it('gives different directories different stores', async () => {
     const dir = fc.stringMatching(/^(\/[a_-]{1,2}){1,2}$/);
     const differ = (a: string, b: string) => a === b || storeNameOf(a) !== storeNameOf(b);
-    fc.assert(fc.property(dir, dir, differ), { numRuns: 5000 });
+    await fc.assert(fc.property(dir, dir, differ), { numRuns: 5000 });
   });
 });
 

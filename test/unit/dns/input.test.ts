@@ -91,10 +91,10 @@ test('a claim of a later version, with further fields, is understood', () => {
   assert.equal(readClaim(writeClaim(claim).subarray(0, 30)), null);
 });
 
-test('malformed messages are refused, and names that point at themselves end', () => {
+test('malformed messages are refused, and names that point at themselves end', async () => {
   const header = Buffer.of(0, 1, 0x84, 0, 0, 0, 0, 1, 0, 0, 0, 0);
   assert.throws(() => readReply(Buffer.concat([header, Buffer.of(0xc0, 12)])), /malformed/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       assert.equal(readClaim(Buffer.from(bytes)), null);
       try {

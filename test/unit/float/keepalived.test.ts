@@ -291,11 +291,11 @@ describe('properties', () => {
   );
   const isBrace = (part = '') => part === '{' || part === '}';
 
-  test('braces, comments and line ends may be anywhere', () => {
+  test('braces, comments and line ends may be anywhere', async () => {
     const expected = read(parts.join('\n')).modules;
     const gap = fc.constantFrom('', ' ', '\t', '\n', '\r\n', " ! it's {\n\n", '# "}\r\n\t');
     const gaps = fc.array(gap, { minLength: parts.length, maxLength: parts.length });
-    fc.assert(
+    await fc.assert(
       fc.property(gaps, (chosen) => {
         const text = parts.map(
           (part, at) =>
@@ -306,7 +306,7 @@ describe('properties', () => {
     );
   });
 
-  test('no directive is dropped silently: wherever it is, it changes a module or is reported', () => {
+  test('no directive is dropped silently: wherever it is, it changes a module or is reported', async () => {
     const known = fc.constantFrom(
       'priority 7',
       'nopreempt',
@@ -326,7 +326,7 @@ describe('properties', () => {
     );
     const added = fc.oneof(known, known, fc.stringMatching(/^[a-z_]{1,12}( [a-z0-9]{1,4}){0,2}$/));
     const before = JSON.stringify(read(parts.join('\n')).modules);
-    fc.assert(
+    await fc.assert(
       fc.property(added, fc.nat(parts.length), (directive, at) => {
         fc.pre(parts[at] !== '{');
         const lines = parts.toSpliced(at, 0, directive);
@@ -341,14 +341,14 @@ describe('properties', () => {
     );
   });
 
-  test('a password is never repeated, whatever it contains and wherever it is', () => {
+  test('a password is never repeated, whatever it contains and wherever it is', async () => {
     const secret = fc.stringMatching(/^[{}"'#!$\\a]{0,3}SECRET[{}"'#!$\\a]{0,3}SECRET$/);
     const form = fc.constantFrom(
       'auth_pass %',
       'AUTH_PASS\t%',
       'authentication { auth_type PASS auth_pass %}',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(secret, form, fc.nat(parts.length), (word, line, at) => {
         fc.pre(parts[at] !== '{');
         const text = parts
@@ -364,9 +364,9 @@ describe('properties', () => {
     );
   });
 
-  test('a damaged file gives a result, or an error with a line', () => {
+  test('a damaged file gives a result, or an error with a line', async () => {
     const text = parts.join('\n');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(text.length),
         fc.nat(20),

@@ -134,7 +134,7 @@ describe('files', () => {
     const own = ['test/unit/house/', 'test/support/house/', 'test/support/random.ts'];
     none(ownChances(tests.filter(({ path }) => !own.some((folder) => path.startsWith(folder)))));
     const wrong =
-      "import fc from 'fast-check';\nconst first = Date.now() % 7;\nfoo(Math.random());\n";
+      "import * as fc from 'fast-check';\nconst first = Date.now() % 7;\nfoo(Math.random());\n";
     assert.equal(ownChances([{ path: 'test/a.test.ts', text: wrong }]).length, 3);
   });
 

@@ -108,18 +108,28 @@ describe('packages of the machine', () => {
   });
 
   test('Node: older ones are told which is needed', () => {
-    for (const version of ['18.20.0', '20.16.9', '4.0.0']) {
+    for (const version of ['20.20.2', '25.9.0', '4.0.0']) {
       const { err, code } = tool(`needNode('${version}');`);
-      assert.match(
-        err,
-        new RegExp(`^holdfast: Node 20\\.17 or newer is needed, this is ${version}`),
-      );
+      assert.match(err, new RegExp(`^holdfast: Node 26 or newer is needed, this is ${version}`));
       assert.equal(code, 1);
     }
-    for (const version of ['20.17.0', '22.1.0', '26.10.0']) {
+    for (const version of ['26.0.0', '26.10.0', '27.1.0']) {
       assert.equal(tool(`needNode('${version}');`).code, 0);
     }
   });
+});
+
+test('with an older Node.js, the command and the agent say which one they need', () => {
+  const older = `Object.defineProperty(process.versions, 'node', { value: '24.16.0' })`;
+  for (const program of ['bin/holdfast', 'dist/programs/agent.js']) {
+    const words = [`--import=data:text/javascript,${older}`, join(root, program), '--version'];
+    const { status, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
+    assert.match(
+      stderr,
+      /^error\[HF-SETUP-005\] Holdfast needs Node\.js 26 or newer, .* 24\.16\.0$/m,
+    );
+    assert.equal(status, 64);
+  }
 });
 
 test('the tools import nothing that is not there before npm ci', () => {

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { mergeLines, unifiedDiff } from '../../../../src/agent/templates/merge.ts';
 import { fc } from '../../../support/random.ts';
 
-test('git applies the differences, and a merge with one unchanged side gives the other', (t) => {
+test('git applies the differences, and a merge with one unchanged side gives the other', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-merge-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'file');
@@ -31,5 +31,5 @@ test('git applies the differences, and a merge with one unchanged side gives the
     ];
     assert.deepEqual(new Set(results), new Set([after]));
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });

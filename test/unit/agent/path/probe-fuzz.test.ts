@@ -77,7 +77,7 @@ for (const [family, prefix] of [
   const samples = [...framesBetween(peer, own), ...framesBetween(own, peer)];
   const frames = damaged(samples);
 
-  test(`IPv${family}: a path probe and a ping read only complete fields`, () => {
+  test(`IPv${family}: a path probe and a ping read only complete fields`, async () => {
     const kinds = new Set<string>();
     const property = fc.property(frames, (frame) => {
       const reply = readEchoReply(family, frame.subarray(family === 4 ? 14 : 54));
@@ -89,11 +89,11 @@ for (const [family, prefix] of [
       if (packet.kind === 'neighbour') assert.equal(packet.mac.length, 6);
       if (packet.kind === 'tcp') assert.equal(destinationOf(frame).length, packet.from.length);
     });
-    fc.assert(property, { numRuns: 10_000 });
+    await fc.assert(property, { numRuns: 10_000 });
     assert.deepEqual(kinds, new Set(['echo', 'neighbour', 'tcp', 'ping with 16 bytes']));
   });
 
-  test(`IPv${family}: a trace reports only valid addresses`, () => {
+  test(`IPv${family}: a trace reports only valid addresses`, async () => {
     assert.ok(samples.every((frame) => readPacket(frame) !== null));
     const decide = () => ({ reason: 'unfiltered', forwardedTo: null });
     const property = fc.property(fc.array(frames), (captured) => {
@@ -103,7 +103,7 @@ for (const [family, prefix] of [
       for (const one of [...askers, ...flows.map((flow) => flow.peer)]) assert.ok(isIP(one), one);
       for (const { mac } of answers) assert.match(mac, /^\w\w(:\w\w){5}$/);
     });
-    fc.assert(property, { numRuns: 2000 });
+    await fc.assert(property, { numRuns: 2000 });
   });
 }
 
@@ -112,7 +112,7 @@ test("a probe's connection survives any flags and numbers, and invents no data",
   const steps = fc.array(
     fc.record({ flags: fc.nat(31), seq: fc.nat(12), acked: fc.nat(6), size: fc.nat(8) }),
   );
-  const property = fc.asyncProperty(steps, async (segments) => {
+  const property = fc.property(steps, async (segments) => {
     const base = { ...segment, kind: 'tcp', from: server.ip } as const;
     let deliver = (_packet: Packet): void => {};
     let ack = 0;
@@ -162,7 +162,7 @@ const greetings = [
 for (const [protocol, ...samples] of greetings) {
   test(`a check of ${protocol} turns any answer into a short, printable verdict`, async () => {
     const chunks = fc.array(damaged(samples.map((text) => Buffer.from(text, 'latin1'))));
-    const property = fc.asyncProperty(chunks, async (answer) => {
+    const property = fc.property(chunks, async (answer) => {
       const stream = new Duplex({ read: () => {}, write: (_chunk, _encoding, done) => done() });
       const patience = new AbortController();
       const target = { addr: '192.0.2.2', port: 1, stream };

@@ -111,9 +111,9 @@ const station = (bytes: number, fill: number) => ({
 });
 const bare = { fromPort: 80, toPort: 9, seq: 0, ack: 0, flags: tcpFlag.ack, data: Buffer.alloc(0) };
 
-test('a frame is read as it was built, and no damage makes the parser throw', () => {
+test('a frame is read as it was built, and no damage makes the parser throw', async () => {
   const damage = fc.array(fc.tuple(fc.nat(70), fc.constantFrom(0, 1, 2, 6, 8, 58, 129, 136, 255)));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(4, 16),
       fc.uint8Array(),
@@ -141,7 +141,7 @@ test('a connection carries both streams whole, despite losses, repeats and disor
   const firstSeq = 2 ** 32 - 700;
   const noise = fc.array(fc.tuple(fc.nat(text.length), fc.nat(600), fc.boolean()));
   await fc.assert(
-    fc.asyncProperty(noise, async (steps) => {
+    fc.property(noise, async (steps) => {
       const outgoing: Segment[] = [];
       const [atServer, atClient]: [Buffer[], Buffer[]] = [[], []];
       let deliver = (_packet: Packet): void => {};

@@ -35,7 +35,7 @@ test('an order counts although the clock has been set back', () => {
   assert.ok(serialOf(after) > serialOf(before));
 });
 
-test('all servers hear each other, however renewals, answers and steps interleave', () => {
+test('all servers hear each other, however renewals, answers and steps interleave', async () => {
   const action = fc.tuple(fc.nat(9), fc.nat(2), fc.nat(2));
   let steps = 0;
   const holds = fc.property(fc.array(action, { minLength: 300, maxLength: 300 }), (actions) => {
@@ -62,6 +62,6 @@ test('all servers hear each other, however renewals, answers and steps interleav
       }
     }
   });
-  fc.assert(holds, { numRuns: 100, endOnFailure: true });
+  await fc.assert(holds, { numRuns: 100, endOnFailure: true });
   assert.ok(steps > 500, `only ${steps} steps were taken`);
 });

@@ -63,7 +63,7 @@ describe('frames', () => {
     }
   });
 
-  test('are the only thing that any bytes can become, and never more than was sent', () => {
+  test('are the only thing that any bytes can become, and never more than was sent', async () => {
     const byte = fc.integer({ min: 0, max: 255 });
     // A small length at the beginning makes complete frames likely. The rest is JSON or random
     // bytes.
@@ -77,7 +77,7 @@ describe('frames', () => {
       }),
       byte.map((n) => new Uint8Array([0, 0, 0, n])),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 8 }), (pieces) => {
         const reader = new FrameReader();
         let given = 0;

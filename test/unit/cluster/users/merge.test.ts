@@ -54,20 +54,20 @@ const state: fc.Arbitrary<ConsoleState> = fc.record({
 const same = (a: ConsoleState, b: ConsoleState): void => assert.equal(textOf(a), textOf(b));
 
 describe('two copies are merged', () => {
-  test('into the same state on both sides', () => {
-    fc.assert(fc.property(state, state, (a, b) => same(merge(a, b), merge(b, a))));
+  test('into the same state on both sides', async () => {
+    await fc.assert(fc.property(state, state, (a, b) => same(merge(a, b), merge(b, a))));
   });
 
-  test('into the same state in whichever order three servers meet', () => {
-    fc.assert(
+  test('into the same state in whichever order three servers meet', async () => {
+    await fc.assert(
       fc.property(state, state, state, (a, b, c) =>
         same(merge(merge(a, b), c), merge(a, merge(b, c))),
       ),
     );
   });
 
-  test('into nothing new if one of them has been seen before', () => {
-    fc.assert(
+  test('into nothing new if one of them has been seen before', async () => {
+    await fc.assert(
       fc.property(state, state, (a, b) => {
         same(merge(a, a), a);
         same(merge(merge(a, b), b), merge(a, b));
@@ -81,8 +81,8 @@ describe('an old server', () => {
   const find = (people: readonly PersonEntry[], key: string) =>
     people.find((one) => one.key === key);
 
-  test('does not bring back a person who has been removed', () => {
-    fc.assert(
+  test('does not bring back a person who has been removed', async () => {
+    await fc.assert(
       fc.property(state, person, (old, { key, life }) => {
         const removed = merge({ ...emptyState, people: [{ key, life, account: null }] }, old);
         const there = find(removed.people, key);
@@ -91,8 +91,8 @@ describe('an old server', () => {
     );
   });
 
-  test('does not revive a session, even if its list overflows', () => {
-    fc.assert(
+  test('does not revive a session, even if its list overflows', async () => {
+    await fc.assert(
       fc.property(state, state, name, (own, old, person) => {
         const { logouts = [] } = merge(own, old);
         for (let expiresWallMs = 0; expiresWallMs < 64; expiresWallMs++) {
@@ -104,8 +104,8 @@ describe('an old server', () => {
     );
   });
 
-  test('does not revive an invitation that has been used', () => {
-    fc.assert(
+  test('does not revive an invitation that has been used', async () => {
+    await fc.assert(
       fc.property(state, invitation, (old, one) => {
         const used = { ...emptyState, invitations: [{ ...one, isUsed: true }] };
         const found = merge(old, used).invitations.find(({ key }) => key === one.key);

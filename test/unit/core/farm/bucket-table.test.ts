@@ -62,8 +62,8 @@ describe('shares', () => {
     assert.deepEqual(new Set(shares(many, [])), new Set([64]));
   });
 
-  it('is within one bucket of the exact share, and complete', () => {
-    fc.assert(
+  it('is within one bucket of the exact share, and complete', async () => {
+    await fc.assert(
       fc.property(anyWeights, (list) => {
         const result = shares(list, []);
         const total = list.reduce((sum, { power }) => sum + BigInt(power), 0n);
@@ -121,8 +121,8 @@ describe('buildTable', () => {
     assert.equal(movedBuckets(before, buildTable(weights(5, 7, 11), before)), 0);
   });
 
-  it('moves no bucket that the shares do not ask for', () => {
-    fc.assert(
+  it('moves no bucket that the shares do not ask for', async () => {
+    await fc.assert(
       fc.property(anyWeights, anyWeights, (first, second) => {
         const before = buildTable(first, free());
         const after = buildTable(second, before, homeTable(first));
@@ -135,8 +135,8 @@ describe('buildTable', () => {
     );
   });
 
-  it('is a function of its arguments, whatever the order in which changes came', () => {
-    fc.assert(
+  it('is a function of its arguments, whatever the order in which changes came', async () => {
+    await fc.assert(
       fc.property(anyWeights, anyWeights, (first, second) => {
         const before = buildTable(first, free());
         assert.deepEqual(buildTable(second, before), buildTable(second, before.slice()));
@@ -177,8 +177,8 @@ describe('homeTable', () => {
     }
   });
 
-  it('gives back what a server with another power had taken', () => {
-    fc.assert(
+  it('gives back what a server with another power had taken', async () => {
+    await fc.assert(
       fc.property(anyWeights, fc.nat(), fc.nat(powerMax), (list, at, power) => {
         const table = homeTable(list);
         const changed = list.map((one, slot) =>

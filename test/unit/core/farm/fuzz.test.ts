@@ -134,8 +134,8 @@ function owns(effects: readonly FarmEffect[]): boolean {
 }
 
 describe('farm: any events', () => {
-  it('views only get better, tables are whole, nothing is owned without right, state is bounded', () => {
-    fc.assert(
+  it('views only get better, tables are whole, nothing is owned without right, state is bounded', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let state: FarmState = farmInit({
           me,

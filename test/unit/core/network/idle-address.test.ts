@@ -33,8 +33,11 @@ const cutAt =
     slot >= from && slot < to ? '1' : service(slot);
 
 /** Returns a service with a client in this share of the slots. */
-function byChance(share: (slot: number) => number, seed: number): Service {
-  const draws = fc.sample(fc.noBias(fc.nat(9999)), { seed: firstSeed + seed, numRuns: 8 * week });
+async function byChance(share: (slot: number) => number, seed: number): Promise<Service> {
+  const draws = await fc.sample(fc.noBias(fc.nat(9999)), {
+    seed: firstSeed + seed,
+    numRuns: 8 * week,
+  });
   return when((slot) => (draws[slot] ?? 0) < share(slot) * 10_000);
 }
 
@@ -85,15 +88,9 @@ describe('nothing is raised for', () => {
   }
 
   for (const share of [0.01, 0.05, 0.2, 0.6, 0.95]) {
-    test(`clients that come by chance in ${share * 100} % of the slots`, () => {
-      assert.deepEqual(
-        alarms(
-          byChance(() => share, 1),
-          8,
-        ),
-        [],
-      );
-      const byDay = byChance((slot) => (isOfficeTime(slot) ? share : share / 50), 2);
+    test(`clients that come by chance in ${share * 100} % of the slots`, async () => {
+      assert.deepEqual(alarms(await byChance(() => share, 1), 8), []);
+      const byDay = await byChance((slot) => (isOfficeTime(slot) ? share : share / 50), 2);
       assert.deepEqual(alarms(byDay, 8), []);
     });
   }
@@ -130,14 +127,8 @@ describe('the alert is raised', () => {
     assert.deepEqual(days, [false, true, true]);
   });
 
-  test('within hours for clients that come by chance', () => {
-    assert.ok(
-      delay(
-        byChance(() => 0.6, 3),
-        tuesday,
-      ) <
-        4 * hour,
-    );
+  test('within hours for clients that come by chance', async () => {
+    assert.ok(delay(await byChance(() => 0.6, 3), tuesday) < 4 * hour);
   });
 
   test('after a fixed time, without learning, and only once the address was served that long', () => {

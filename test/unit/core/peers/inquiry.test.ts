@@ -128,7 +128,7 @@ describe('a server whose heartbeats are silent', () => {
   test('is asked often enough for two that serve apart to give way in 400 ms', () => {
     const judge = silent();
     let askedMs = 1000;
-    for (let nowMs = 1000; nowMs < 9000; ) {
+    for (let nowMs = 1000; nowMs < 9000;) {
       nowMs = judge.deadline(nowMs) ?? Number.POSITIVE_INFINITY;
       if (judge.give(nowMs, { kind: 'tick' }).length === 0) continue;
       assert.ok(nowMs - askedMs <= 250);

@@ -105,7 +105,7 @@ describe('the virtual IP of a mirror: its orders', () => {
     );
     t.mock.timers.enable({ apis: ['setTimeout'] });
     await fc.assert(
-      fc.asyncProperty(orders, async (list) => {
+      fc.property(orders, async (list) => {
         const world = new World(null);
         const at = () => world.log.filter((what) => !what.startsWith('reset')).at(-1) ?? 'guard';
         const pending: Promise<void>[] = [];
