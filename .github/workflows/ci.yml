@@ -29,7 +29,7 @@ jobs:
         # This gives the tests' mirrors a real file system instead of the container's overlay.
         - /tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The tests of updates build earlier releases from the history.
           fetch-depth: 0
@@ -38,14 +38,14 @@ jobs:
       - name: Give the checkout to root, so that git trusts it
         run: chown -R root:root .
 
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           post-cleanup: none
 
       # Without the results of earlier runs, every run would choose the same long tests.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: build/test-results.json
           key: test-results-${{ github.run_id }}-${{ github.run_attempt }}
@@ -53,7 +53,7 @@ jobs:
 
       - run: .ci/run
 
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: ${{ !cancelled() }}
         with:
           path: build/test-results.json
