@@ -56,7 +56,9 @@ function withDependencies(names) {
     // nan contains only headers for the compiler.
     if (name === 'nan' || found.has(folder)) return;
     found.add(folder);
-    for (const next of Object.keys(packages[folder].dependencies ?? {})) add(next, folder);
+    const { dependencies, peerDependencies, peerDependenciesMeta } = packages[folder];
+    for (const next of Object.keys({ ...dependencies, ...peerDependencies }))
+      if (peerDependenciesMeta?.[next]?.optional !== true) add(next, folder);
   };
   for (const name of names) add(name, '.');
   return [...found].sort();

@@ -163,13 +163,19 @@ describe('dependencies', () => {
   const apt = Object.values(
     JSON.parse(read('tools/packages.json')) as Record<string, { apt: string[] }>,
   ).flatMap((group) => group.apt);
+  const { packages: locked } = JSON.parse(read('package-lock.json')) as {
+    packages: Record<string, { dev?: true; peer?: true; peerDependencies?: object }>;
+  };
 
   test('exact versions, each with its reason', () => {
     none(wrongDependencies(packageJson, apt, read('docs/dependencies.md')));
   });
 
   test('each that is installed with the product is used by it', () => {
-    const names = Object.keys(packageJson.dependencies ?? {});
+    const peers = Object.values(locked).flatMap((one) => Object.keys(one.peerDependencies ?? {}));
+    const names = Object.keys(packageJson.dependencies ?? {}).filter(
+      (name) => !peers.includes(name),
+    );
     // The engines use the headers of node-addon-api through their build files.
     none(
       unusedPackages(
@@ -178,6 +184,10 @@ describe('dependencies', () => {
       ),
     );
     assert.match(read('native/addon.gypi'), /node-addon-api/);
+  });
+
+  test("none is installed only as a peer, which npm's archive would leave out", () => {
+    none(Object.keys(locked).filter((folder) => locked[folder]?.peer && !locked[folder].dev));
   });
 
   test('the lock is of this package.json', () => {
