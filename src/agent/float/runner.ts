@@ -3,7 +3,7 @@
  * the addresses while it owns all buckets. See docs/internals/float.md.
  */
 import type { ModuleConfig } from '../../config/model.ts';
-import type { FarmStatus, Readiness } from '../../contract/agent.ts';
+import type { DrainResult, FarmStatus, Readiness } from '../../contract/agent.ts';
 import type { FloatStatus } from '../../contract/float.ts';
 import { maskOf } from '../../core/farm/bits.ts';
 import { powerOf } from '../../core/farm/deaf.ts';
@@ -163,6 +163,14 @@ export class FloatFarm extends Farm {
 
   override holding(): number {
     return 0;
+  }
+
+  /** Also waits for the kernel to remove the addresses, or a stop that follows would overtake the call with BACKUP. */
+  override async drained(untilMs: number): Promise<DrainResult> {
+    const result = await super.drained(untilMs);
+    const isPublished = (): boolean => !this.#addresses.isChanging && !this.#isPublishDue;
+    await this.#waiter.until(() => isPublished() || this.#waiter.isLate(untilMs), untilMs);
+    return result;
   }
 
   override obey({ draining }: Orders): void {
@@ -342,6 +350,7 @@ export class FloatFarm extends Farm {
     setImmediate(() => {
       this.#isPublishDue = false;
       if (this.running && !this.#isOver && !this.#addresses.isChanging) this.#publish();
+      else this.#waiter.changed();
     });
   }
 
