@@ -43,7 +43,8 @@ export async function firstToGo(t: TestContext, port: number, count: number): Pr
   await once(lone, 'connect');
   return await new Promise((resolve) => {
     lone.on('end', () => resolve('the lone caller'));
+    // Ends that arrive together are reported in any order, so the crowd's counts only after another poll.
     for (const socket of keepStrangers(t, port, count))
-      socket.on('end', () => resolve('the crowd'));
+      socket.on('end', () => setImmediate(() => setImmediate(resolve, 'the crowd')));
   });
 }
