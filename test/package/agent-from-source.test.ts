@@ -1,5 +1,6 @@
-/** Installs the package over the first version, which was installed from source as its README says. */
+/** Installs the package over an installation from source: that of the first version, and the unit of this one. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -99,5 +100,36 @@ describe('the package over an installation from source', { skip, timeout: 600_00
     assert.match(await server.sh(`readlink /proc/${pid}/exe`), /^\/usr\/lib\/holdfast\/releases\//);
     assert.equal(await server.property('holdfast', 'LimitNOFILE'), '4321');
     assert.equal(await server.property('holdfast', 'UnitFileState'), 'enabled');
+  });
+});
+
+describe("the package beside a copy of this version's unit", { skip: needsRoot }, () => {
+  const unit = '/etc/systemd/system/holdfast.service';
+  const fromSource = readFileSync(join(packageRoot, 'packaging/holdfast.service'), 'utf8');
+  let world: DebianLab;
+  let server: DebianServer;
+
+  before(async () => {
+    world = await DebianLab.up([{}]);
+    server = world.server(0);
+  });
+  after(() => world?.down());
+
+  test('an installation replaces the unit', async () => {
+    server.writeFile(unit, fromSource);
+    await server.install();
+    assert.match(await server.property('holdfast', 'ExecStart'), /path=\/usr\/lib\/holdfast\//);
+    assert.ok(server.exists(`${unit}.from-source`));
+  });
+
+  test('a purge keeps the keys of a server that has returned to the source', async () => {
+    await server.holdfast('cluster', 'init', '--lan', `net1=${server.address()}`);
+    await server.sh('apt-get remove -y holdfast');
+    const checksums = 'find /etc/holdfast/pki -type f -exec sha256sum {} + | sort';
+    const keys = await server.sh(checksums);
+    assert.notEqual(keys, '');
+    server.writeFile(unit, fromSource);
+    await server.sh('apt-get purge -y holdfast');
+    assert.equal(await server.sh(checksums), keys);
   });
 });
