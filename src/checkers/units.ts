@@ -62,14 +62,19 @@ class GroupWatch {
     this.#onEvent = onEvent;
   }
 
-  /** Returns true if it watches the group from this call on; the caller should then look once more. */
+  /**
+   * Returns true if the caller should look once more, because the unit may have ended unseen: the watch has only now
+   * begun, or the group of a new start was already gone.
+   */
   follow({ group, startedMs }: UnitState): boolean {
     const run = `${group} ${startedMs}`;
-    if (run === this.#run && this.#watcher !== null) return false;
+    const isNew = run !== this.#run;
+    if (!isNew && this.#watcher !== null) return false;
     this.close();
     if (group === '') return false;
+    this.#run = run;
     const file = groupFile(this.#systemd, group, 'cgroup.events');
-    if (file === null) return false;
+    if (file === null) return isNew;
     try {
       this.#watcher = watch(file, { persistent: false }, (kind) => {
         // The directory of the group is removed with it, and the next one has another inode.
@@ -78,9 +83,8 @@ class GroupWatch {
       });
       this.#watcher.on('error', () => this.close());
     } catch {
-      return false; // The group has just been removed, or inotify has no room: the interval remains.
+      return isNew; // The group has just been removed, or inotify has no room and only the interval remains.
     }
-    this.#run = run;
     return true;
   }
 

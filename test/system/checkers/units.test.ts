@@ -72,6 +72,21 @@ describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 120_000 },
     assert.equal(await other.next(1), 'down: systemd does not know this unit');
   });
 
+  test('is down if it dies before its control group can be watched', async (t) => {
+    await server.exec(['systemd-run', '--unit=brief', '--service-type=exec', 'sleep', '1000']);
+    // The unit dies while the first answer, which says that it runs, is on its way.
+    const late = `state=$(systemctl "$@")
+      systemctl is-active -q brief && systemctl kill --signal=KILL brief
+      while [ -n "$(systemctl show -P ControlGroup brief)" ]; do sleep 0.05; done
+      echo "$state"`;
+    const [program, ...enter] = systemd.command;
+    const command = [program, ...enter.slice(0, -1), 'sh', '-c', late, 'sh'] as const;
+    const { next } = watched(t, 'brief.service', { ...systemd, command });
+    assert.equal(await next(1), 'up: is running');
+    // This waits for less time than the interval, after which the monitor would ask anyway.
+    assert.equal(await next(2), 'down: systemd gave it up (signal)');
+  });
+
   test('is not down while it starts, reloads, or is restarted; restarts by systemd are an alert', async (t) => {
     const lines = [
       '[Service]',
