@@ -63,6 +63,8 @@ export interface Course {
   readonly cause: string;
   readonly marks: Mark[];
   readonly beganEarlier?: true;
+  /** A check has found the failure, which it does only some time after clients have begun to wait. */
+  readonly isFromCheck?: boolean;
 }
 
 export function begin(
@@ -137,7 +139,7 @@ function seconds(ms: number): string {
 }
 
 function sentence(
-  { kind, from, cause, beganEarlier }: Course,
+  { kind, from, cause, beganEarlier, isFromCheck }: Course,
   parts: readonly TakeoverPart[],
   { ms, at }: { readonly ms: number; readonly at: string },
   { node, mode, speaksForFarm }: TakeoverContext,
@@ -151,7 +153,8 @@ function sentence(
   const because = why === '' ? '' : `: ${why}`;
   if (kind === 'handover') return `${from} handed the service over to ${node} at ${at}; ${waited}`;
   if (kind === 'restart') {
-    const down = mode === 'farm' ? `it answered no clients for ${seconds(ms)}` : waited;
+    const time = isFromCheck === true ? `at least ${(ms / 1000).toFixed(1)} s` : seconds(ms);
+    const down = mode === 'farm' ? `it answered no clients for ${time}` : `clients waited ${time}`;
     const reason = cause === '' ? '' : ` (${cause})`;
     return `${node} served again at ${at} after an interruption${reason}; ${down}`;
   }

@@ -238,7 +238,7 @@ function onMirrorPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<
   }
   if (from === 'prim') {
     reading.leftMs = bootMs;
-    reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
+    reading.course = interruption(reading, bootMs, why, to === 'primGate');
   }
   if (to === 'prim') forgetHandovers(reading);
   const { course } = reading;
@@ -256,6 +256,13 @@ function onMirrorPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<
   }
   // The other server takes over, or the module was stopped. Neither is a return on this server.
   if (to === 'secondOpening') reading.course = null;
+}
+
+/** Begins an interruption on this server. `isGate` is true if the health gate has closed. */
+function interruption(reading: Reading, atMs: number, why: string, isGate: boolean): Course {
+  const { node } = reading.context;
+  const course = begin('restart', node, why, atMs, 'application', 'the application was down');
+  return { ...course, isFromCheck: isGate || reading.actionBy !== null };
 }
 
 /** Once this server serves, an earlier handover says nothing about the next takeover. */
@@ -298,12 +305,9 @@ function takenFrom({ seen, leftMs }: Reading, { bootMs }: PastEvent, from: strin
 function onPhase(reading: Reading, event: PastEvent, phase: HoldfastEvent<'phase'>): void {
   const { bootMs } = event;
   const { from, to, shown, cause = '' } = phase;
-  const { node } = reading.context;
   // A secondary has no clients that could wait.
-  if (from === 'serving' && shown?.state !== 'SECOND') {
-    const why = reading.actionBy ?? cause;
-    reading.course = begin('restart', node, why, bootMs, 'application', 'the application was down');
-  }
+  if (from === 'serving' && shown?.state !== 'SECOND')
+    reading.course = interruption(reading, bootMs, reading.actionBy ?? cause, to === 'opening');
   if (reading.course === null) return;
   if (to === 'starting') mark(reading.course, bootMs, 'application', 'the application started');
   if (to === 'serving') end(reading, event);

@@ -169,7 +169,19 @@ describe('takeovers of a mirror', () => {
       event(401, 'peer', 'the virtual IP is open', { opened: true }),
     ]);
     assert.deepEqual([found?.kind, found?.from, found?.node], ['restart', 's2', 's2']);
-    assert.match(found?.text ?? '', /does not answer: refused\); clients waited 0\.3 s$/);
+    assert.match(found?.text ?? '', /does not answer: refused\); clients waited at least 0\.3 s$/);
+  });
+
+  test('the time is only a lower limit if a check has found the failure, and exact after an order', () => {
+    const action = event(99, 'check', '', { event: 'action', action: 'restart', by: 'proc.app' });
+    const mirror = [move(100, 'prim', 'primStopping', 'restart'), move(400, 'primGate', 'prim')];
+    const farm = (to: string) => [move(100, 'serving', to), move(400, 'opening', 'serving')];
+    const told = (...what: Parameters<typeof read>) => read(...what)[0]?.text.split('; ')[1];
+    assert.equal(told(mirror), 'clients waited 0.3 s');
+    assert.equal(told([action, ...mirror]), 'clients waited at least 0.3 s');
+    assert.equal(told(farm('closing'), 'farm'), 'it answered no clients for 0.3 s');
+    for (const events of [farm('opening'), [action, ...farm('closing')]])
+      assert.equal(told(events, 'farm'), 'it answered no clients for at least 0.3 s');
   });
 
   test('a restart is not said to have restored the service while the primary waits for a silent peer', () => {
