@@ -119,7 +119,7 @@ async function takeSteps(
 
   if (started.missing) return failed('HF-DRILL-006', { reason: 'the module has no start script' });
   if (!succeeded(started)) {
-    const reason = [failure(started), ...(await output()).slice(-3)].join(' | ');
+    const reason = [failure(started), ...lastWords(await output())].join(' | ');
     return failed('HF-DRILL-006', { reason });
   }
   log.push(`bin/${started.script} ended after ${spentMs()} ms`);
@@ -154,9 +154,15 @@ async function takeSteps(
   return { outcome: 'passed', recoveryMs, reason: null, log };
 }
 
+/** Returns the end of a program's output. Indented lines, such as those of a stack trace, would hide the error. */
+function lastWords(lines: readonly string[]): string[] {
+  const unindented = lines.filter((line) => /^\S/.test(line));
+  return (unindented.length > 0 ? unindented : lines).slice(-3);
+}
+
 /** The last lines of a failed start are those of systemd, which do not name the cause. */
 function withOwnWords(result: RehearsalResult, messages: readonly string[]): RehearsalResult {
-  const own = messages.filter((line) => !ofSystemd.test(line)).slice(-3);
+  const own = lastWords(messages.filter((line) => !ofSystemd.test(line)));
   if (result.reason?.code !== 'HF-DRILL-006' || own.length === 0) return result;
   return { ...result, reason: { ...result.reason, values: { reason: own.join(' | ') } } };
 }

@@ -138,11 +138,11 @@ export class UnitSteps {
   /** Returns the last messages of the units, and why the sandbox may be to blame. */
   async explainFailure(): Promise<{ messages: readonly string[]; doubt: string | null }> {
     const { around, hasPassed } = this.#order;
-    const stdout = await this.#journal('--lines=20');
-    const messages = stdout.match(/^.{1,300}/gm) ?? [];
+    // An error can be followed by a long stack trace, and by what systemd says about it.
+    const messages = (await this.#journal('--lines=50')).match(/^.{1,300}/gm) ?? [];
     if (hasPassed) return { messages, doubt: null };
     const [sought] = await soughtAddresses();
-    const doubt = around.doubt ?? refusal.exec(stdout)?.[0];
+    const doubt = around.doubt ?? refusal.exec(await this.#journal('--lines=20'))?.[0];
     return {
       messages,
       doubt: doubt ?? (sought ? `it fails without an answer from ${sought}` : null),

@@ -109,6 +109,19 @@ describe('a rehearsal', { skip, timeout: 900_000 }, () => {
     await failsWith({ start_prim: 'echo its last words', ready: 'exit 1' }, 'HF-DRILL-007');
   });
 
+  test('names the error of an application that ends with a stack trace', async (t) => {
+    await sh(pair.b, `cp -a ${bin}/start_prim /run/start_prim`);
+    t.after(() => sh(pair.b, `mv /run/start_prim ${bin}/start_prim`));
+    const crash = `${process.execPath} -e 'fs.readFileSync("/etc/shop.json")'`;
+    pair.b.writeFile(`${bin}/start_prim`, `#!/bin/sh\n${crash}\n`, 0o755);
+    const report = await rehearse(pair);
+    assertOutcome(report, 'failed', 'HF-DRILL-006');
+    assert.match(
+      JSON.stringify(report.reason),
+      /no such file or directory, open '\/etc\/shop\.json'/,
+    );
+  });
+
   test('uses a scratch folder, unless that is on the disk of the copy', async (t) => {
     t.after(() => configure(''));
     await configure('scratch="/var/log/holdfast"');
