@@ -181,7 +181,7 @@ const serverKinds = {
     id: 'server.overloaded',
     endangers: 'yes',
     meaning: 'This server is so busy that its monitors get no answers.',
-    hint: 'Find the cause of the load. Until it ends, Holdfast restarts nothing for being slow.',
+    hint: 'Find the cause of the load. Meanwhile, Holdfast waits much longer before it restarts a silent application.',
   },
   rebooting: {
     number: 118,
