@@ -3,6 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Preview } from '../../../src/contract/answers/operation.ts';
 import type { HoldfastError } from '../../../src/errors.ts';
 import type { EventRecord } from '../../../src/contract/agent.ts';
@@ -187,4 +188,35 @@ describe('the operator of a mirror that decides for itself', { skip, timeout: 40
     assert.ok(codes.includes('HF-MIRROR-110'), codes.join());
     assert.ok(codes.some((code) => code === 'HF-MIRROR-120' || code === 'HF-MIRROR-102'));
   });
+});
+
+test('verify waits for engines that are slow to reconnect', {
+  skip,
+  timeout: 120_000,
+}, async (t) => {
+  const pair = await Pair.up({
+    arbiter: 'directory',
+    // Restores the default timeouts, because those of the fixture are shorter.
+    edit: (xml) => xml.replace(' sendtimeout="3s" locktimeout="2s"', ''),
+  });
+  t.after(() => pair.down());
+  const { a, b, cluster } = pair;
+  await pair.ready();
+  const port = (await pair.status(a)).replica?.port;
+  await cluster.cli(b, ['stop', name]);
+  await pair.becomes(a, 'ALONE Ready');
+
+  // The connection of the resync succeeds, but not the one that the new epoch needs afterwards.
+  const accepts = `tcp sport ${port} tcp flags syn,ack / syn,ack`;
+  const rule = `${accepts} limit rate over 1/hour burst 1 packets drop`;
+  await b.exec([
+    'nft',
+    `table inet slow { chain out { type filter hook output priority 0; ${rule}; }; }`,
+  ]);
+  await cluster.cli(b, ['start', name]);
+  await pair.settled();
+  assert.notEqual((await pair.status(a)).replica?.peerState, 'connected');
+  const heal = delay(3500).then(() => b.exec(['nft', 'delete table inet slow']));
+  const [{ differences }] = await Promise.all([cluster.client(a).verify(name), heal]);
+  assert.deepEqual(differences, []);
 });

@@ -40,8 +40,11 @@ const cutMs = 1000;
 const promoteSinceVersion = 9;
 /** After one of these errors, the copy tries again by itself. */
 const noRoom: ReadonlySet<number> = new Set([constants.errno.ENOSPC, constants.errno.EDQUOT]);
-/** The engines reconnect when a secondary gets in sync. Requests that need both wait for that. */
-const reconnectMs = 2000;
+/**
+ * The engines reconnect when a secondary gets in sync, and a comparison waits for that. This
+ * outlasts two of their attempts, each of which may take 3 s and be followed by a pause of 1 s.
+ */
+const reconnectMs = 10_000;
 const retryMs = 20;
 /** An engine that does not answer within this time must not hold up a handover. */
 const answerMs = 5000;
