@@ -321,7 +321,7 @@ const method = `All servers of a run were network namespaces on one machine, and
 Compare figures within a table, whose products took turns in the same run. Each section has [a run of its own](#machines-and-commits). Brackets contain the 95 % confidence interval.`;
 
 function runs(results: readonly Result[]): string {
-  const facts = ['holdfast', 'machine', 'kernel', 'load', 'peers'];
+  const facts = ['holdfast', 'node', 'machine', 'kernel', 'load', 'peers'];
   const rows = results.map((result) => [
     `[${result.bench}](benchmarks.md#${result.bench})`,
     result.started.slice(0, 10),
@@ -329,7 +329,7 @@ function runs(results: readonly Result[]): string {
   ]);
   return `## Machines and commits
 
-${grid(['benchmark and its method', 'date', 'version (commit)', 'machine', 'kernel', 'load', 'peers installed'], rows)}
+${grid(['benchmark and its method', 'date', 'version (commit)', 'Node.js', 'machine', 'kernel', 'load', 'peers installed'], rows)}
 
 \`npm run bench -- all --peers --docs\` measures everything again and writes this page. \`bench/results.md\` in the sources has every figure of these runs.
 `;
