@@ -158,7 +158,7 @@ Take this as an example rather than a limit. PostgreSQL first replays its log si
 
 const rest = (result: Result) => `## At rest
 
-These figures are for ${result.title}. They cover everything on each server, including systemd and the applications, but the memory is only that of Holdfast's processes. The servers share the pages of Node.js, so a real one needs up to 50 MiB more.
+These figures are for ${result.title}. They cover everything on each server, including systemd and the applications, but the memory is only that of Holdfast's processes. The servers share the pages of Node.js, so a real one needs about 60 MiB more.
 
 ${excerpt(result.tables[0], 'server', { '% of a core': 'processor, % of a core', 'the agent': 'of that, the agent', 'its programs': 'its checks and inspections', 'new tasks a second': 'new processes and threads a second', MiB: 'memory (PSS), MiB' })}
 
@@ -310,7 +310,7 @@ function summary(results: readonly Result[]): string {
 - PostgreSQL with 8 clients commits ${pgbench('fsync')} transactions a second instead of ${pgbench('bare')}, and ${pgbench('PostgreSQL')} with its own replication.
 - Unpacking [many small files](#small-files-and-many-writers) takes ${unpack('strict')} ms instead of ${unpack('bare')} ms with \`ack="strict"\`, which \`protect\` chooses unless it knows that the application syncs its data. With \`ack="fsync"\`, it takes ${unpack('fsync')} ms.
 - [A returning secondary](#resynchronisation) that lacks a tenth of the data is sent ${sent('10.0 %')} times that amount.
-- [At rest](#at-rest), a server with a protected PostgreSQL and an nginx farm uses ${cost('rest-processor')} % of a core, and Holdfast ${cost('rest-memory')} MiB of memory, plus up to 50 MiB for the code of Node.js.
+- [At rest](#at-rest), a server with a protected PostgreSQL and an nginx farm uses ${cost('rest-processor')} % of a core, and Holdfast ${cost('rest-memory')} MiB of memory, plus about 60 MiB for the code of Node.js.
 
 ![Failover times of Holdfast and its peers; the tables below have the same figures](failover.svg)
 
