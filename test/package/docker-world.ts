@@ -27,7 +27,6 @@ export const withDocker = (suite: Suite): System =>
       const mounts: Root['mounts'] = [
         [state, '/var/lib', 'rw'],
         [backups, '/mnt/backups', 'rw'],
-        [process.execPath, process.execPath, 'ro'],
       ];
       return { lower, mounts: [...mounts, ...super.root().mounts] };
     }

@@ -32,7 +32,6 @@ class Server extends SystemdHost {
       [state, '/var/lib', 'rw'],
       [backups, '/mnt/backups', 'rw'],
       [join(roots, 'guest'), '/mnt/guest', 'ro'],
-      [process.execPath, process.execPath, 'ro'],
     ];
     return { lower, mounts: [...mounts, ...super.root().mounts] };
   }

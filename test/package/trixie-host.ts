@@ -15,9 +15,6 @@ export class TrixieHost extends SystemdHost {
   }
 
   protected override root(): Root {
-    return {
-      lower: trixieApplications,
-      mounts: [...super.root().mounts, [process.execPath, process.execPath, 'ro']],
-    };
+    return { ...super.root(), lower: trixieApplications };
   }
 }

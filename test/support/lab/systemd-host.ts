@@ -17,6 +17,10 @@ const bootMs = 60_000;
 const endMs = 10_000;
 const cgroupPrefix = 'holdfast-lab.';
 
+const nodePrefix = dirname(dirname(process.execPath));
+/** What a server mounts to run this Node.js. It must not share a system folder, in which it keeps files of its own. */
+const nodeFiles = ['/usr', '/usr/local'].includes(nodePrefix) ? process.execPath : nodePrefix;
+
 /** Programs of the distribution that such a server can run, and the packages that contain them. */
 const programs = {
   'ansible-core': '/usr/bin/ansible-playbook',
@@ -113,10 +117,9 @@ export class SystemdHost extends Host {
   protected root(): Root {
     // The directories of Holdfast are those that every server of the lab has.
     const own = ['/etc/holdfast', '/var/lib/holdfast', '/var/log/holdfast', '/srv'];
-    // These may be on another file system than the root directory.
-    const ours = [dirname(dirname(process.execPath)), packageRoot];
-    const folders = [...own, ...ours.filter((folder) => folder !== '/usr')];
-    return { lower: '/', mounts: folders.map((folder) => [folder, folder, 'rw']) };
+    // The checkout and Node.js may be on another file system than the root directory.
+    const folders = [...own, packageRoot].map((folder) => [folder, folder, 'rw'] as const);
+    return { lower: '/', mounts: [[nodeFiles, nodeFiles, 'ro'], ...folders] };
   }
 
   protected async firstBoot(): Promise<this> {

@@ -27,7 +27,7 @@ cd "$root"
 mount -t tmpfs -o mode=1777 tmpfs tmp
 mount -t tmpfs -o mode=0755 tmpfs run
 while [ $# -gt 0 ]; do
-  if [ -d "$1" ]; then mkdir -p ".$2"; else [ -e ".$2" ] || touch ".$2"; fi
+  if [ -d "$1" ]; then mkdir -p ".$2"; else [ -e ".$2" ] || install -D /dev/null ".$2"; fi
   if [ "$3" = loop ]; then mount -o loop "$1" ".$2"; else mount --bind -o "$3" "$1" ".$2"; fi
   shift 3
 done

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { Lab } from '../../../src/lab/lab.ts';
 import { lacksForSystemd, SystemdHost } from '../../support/lab/systemd-host.ts';
@@ -32,6 +33,14 @@ describe('servers with systemd', { skip, timeout: 120_000 }, () => {
     await one.exec(['systemctl', 'kill', '--kill-whom=all', '--signal=KILL', 'nginx']);
     await one.untilProperty('nginx', 'ActiveState', 'failed');
     assert.equal(await one.property('nginx', 'Result'), 'signal');
+  });
+
+  test('a server runs this Node.js, but keeps its files in /usr/local to itself', async () => {
+    const file = `/usr/local/bin/holdfast-test-${process.pid}`;
+    await one.exec([process.execPath, '-e', `fs.writeFileSync('${file}', '')`]);
+    const seen = [one.exists(file), other.exists(file), existsSync(file)];
+    await one.exec(['rm', file]);
+    assert.deepEqual(seen, [true, false, false]);
   });
 
   test('a power cut keeps the disk, and the server boots again', async () => {
