@@ -37,11 +37,7 @@ const bugs: readonly PlantedBug[] = [
   },
   {
     name: "the other server's data wins",
-    edit: [
-      protector,
-      'const { app, lans } = design;',
-      'const { app, lans } = design; servers.reverse();',
-    ],
+    edit: [protector, 'again?.source ?? agent.node', "again?.source ?? 's2'"],
     test: ['long/lab/protect', 'data wins'],
     seen: /the data of s1 must be served/,
   },
