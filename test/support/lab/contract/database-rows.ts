@@ -42,9 +42,11 @@ export const databaseRows = {
   'mariadb-second': {
     ...mariadb,
     ...inBoth(mariadb, '-P 3307'),
+    // The second instance is installed beforehand, because a starting MariaDB deletes the temporary tables of others.
     given: `${mariadb.given}; install -d -o mysql /srv/maria-two /srv/maria-binary
       printf '%s\\n' [mariadbd.two] datadir=/srv/maria-two log_bin=/srv/maria-binary/bin port=3307 \
-        socket=/run/mysqld/two.sock pid-file=/run/mysqld/two.pid innodb_log_file_size=8M >/etc/mysql/mariadb.conf.d/91-two.cnf`,
+        socket=/run/mysqld/two.sock pid-file=/run/mysqld/two.pid innodb_log_file_size=8M >/etc/mysql/mariadb.conf.d/91-two.cnf
+      mariadb-install-db --defaults-group-suffix=.two --user=mysql --rpm`,
     running: 'mariadb mariadb@two',
     fill: `${mariadb.fill}; ${mariadb.fill} -S /run/mysqld/two.sock`,
     command: mariadb.command.replace('mariadb', 'mariadb mariadb@two'),
