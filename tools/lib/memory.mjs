@@ -7,10 +7,11 @@ import { missingPrivileges } from './privileges.mjs';
 import { inForeground, root, say } from './step.mjs';
 
 const shm = '/dev/shm';
-const imageGiB = 8;
+/** Two labs with Docker reserve up to 8 GiB for their volumes. Reserved blocks take no memory. */
+const imageGiB = 16;
 /**
- * The memory that the tests themselves need, in addition to the used part of the 8 GiB image, which
- * is small.
+ * The memory that the tests themselves need, in addition to the used part of the image, which is
+ * small.
  */
 const neededKiB = 12 << 20;
 
