@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { beside } from './lib/beside.mjs';
 import { build } from './lib/build.mjs';
 import { inMemory } from './lib/memory.mjs';
-import { root, runMain, say, StepError } from './lib/step.mjs';
+import { isInterruption, root, runMain, say, StepError } from './lib/step.mjs';
 import {
   checkPatterns,
   compiled,
@@ -44,7 +44,9 @@ async function buildReleases(names) {
 async function runTests(files) {
   if (files.length === 0) return true;
   const runner = ['--enable-source-maps', join(root, 'tools/lib/tests.mjs')];
-  return (await inMemory(process.execPath, [...runner, ...files.map(compiled)])) === 0;
+  const code = await inMemory(process.execPath, [...runner, ...files.map(compiled)]);
+  if (isInterruption(code)) process.exit(code);
+  return code === 0;
 }
 
 await runMain(async () => {

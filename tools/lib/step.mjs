@@ -72,3 +72,6 @@ export function inForeground(command, args, env = process.env) {
     });
   });
 }
+
+/** Returns whether this is the exit code of a program that was told to end. */
+export const isInterruption = (code) => [129, 130, 143].includes(code);

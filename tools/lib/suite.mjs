@@ -1,6 +1,6 @@
 /** Lists everything that the whole suite consists of, runs any part of it, and records the results. */
 import { readResults, recorder } from './results.mjs';
-import { inForeground, say } from './step.mjs';
+import { inForeground, isInterruption, say } from './step.mjs';
 import {
   needsDocker,
   needsLibvirt,
@@ -56,9 +56,6 @@ export function kindOf(name) {
   return [tier, ...roots, ...releases.filter((release) => needsRelease(release)(name))].join(' ');
 }
 
-/** The exit codes of a program that was told to end. */
-const interruptions = [129, 130, 143];
-
 /**
  * Runs these tests and checks, also after a failure, and writes each result to the record as soon as it is known.
  * Resolves with the exit code.
@@ -79,7 +76,7 @@ export async function runAndRecord(names, file, commit) {
     };
     const startedMs = performance.now();
     const code = await inForeground(process.execPath, [`tools/${program}`, ...args], env);
-    if (interruptions.includes(code)) return code;
+    if (isInterruption(code)) return code;
     const seconds = Math.ceil((performance.now() - startedMs) / 1000);
     if (isWhole) record(kind, { result: code === 0 ? 'passed' : 'failed', seconds });
     if (code === 0) continue;
