@@ -30,7 +30,8 @@ const repeats = 2;
  * Tests that run alone, because they observe all labs of the machine, load it, or take
  * measurements.
  */
-const alone = /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted|^package\/year|^vm\//;
+const alone =
+  /^lab\/(lab-cleanup|overload|pair-calm)|^bench\/planted|^package\/(libvirt|year)|^vm\//;
 /** Tests that a busy machine would make inconclusive. They leave two thirds of the processor time idle. */
 const calm = /^lab\/(farm-power|fault-rows|healing|lab-faults|lab-cli|left-alone|path-steady)/;
 /** Tests that run clusters in network namespaces. */
