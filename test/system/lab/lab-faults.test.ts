@@ -56,6 +56,13 @@ describe('faults', { skip, timeout: 180_000 }, () => {
     if (resume) await load.resume();
   }
 
+  /** Causes a fault while no request is on its way, because that could still be answered. */
+  async function betweenRequests(loads: LoadGenerator[], cause: () => unknown): Promise<void> {
+    for (const load of loads) await settle(load, false);
+    await cause();
+    for (const load of loads) await load.resume();
+  }
+
   const flows = (load: LoadGenerator) => load.until(({ answers }) => answers >= 100, 20_000);
   /** Waits for answers that a delay of `us` would make impossible. A busy machine only postpones them. */
   const undelayed = (load: LoadGenerator, us: number) =>
@@ -79,16 +86,14 @@ describe('faults', { skip, timeout: 180_000 }, () => {
 
   test('a cut of one way: questions arrive, answers do not', async () => {
     const before = await received('s1');
-    await lab.cut('s1', 'clients', 'to');
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.cut('s1', 'clients', 'to'));
     await silent(one);
     assert.ok((await received('s1')) - before >= 100);
     await flows(two);
   });
 
   test('a cut of the other way: nothing arrives', async () => {
-    await lab.cut('s1', 'clients', 'from');
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.cut('s1', 'clients', 'from'));
     const before = await received('s1');
     await silent(one);
     assert.equal(await received('s1'), before);
@@ -96,20 +101,18 @@ describe('faults', { skip, timeout: 180_000 }, () => {
 
   test('heal brings it back, one fault at a time', async () => {
     const [first] = await lab.cut('s1', 'clients', 'to');
-    await lab.cut('s2', 'clients', 'to');
+    await betweenRequests([two], () => lab.cut('s2', 'clients', 'to'));
     assert.equal(lab.faults.length, 2);
     await lab.heal(first);
     assert.equal(lab.faults.length, 1);
     await flows(one);
-    await two.mark('cut');
     await silent(two);
     await lab.heal();
     await flows(two);
   });
 
   test('cut from everybody', async () => {
-    await lab.cutAll('s1');
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.cutAll('s1'));
     await silent(one);
     await flows(two);
   });
@@ -124,8 +127,9 @@ describe('faults', { skip, timeout: 180_000 }, () => {
       clients: 'clients2',
       server: lab.host('s2').address(),
     });
-    await lab.partition(['s1', 'clients'], ['s2', 'clients2']);
-    for (const load of [one, two, far]) await load.mark('cut');
+    await betweenRequests([one, two, far], () =>
+      lab.partition(['s1', 'clients'], ['s2', 'clients2']),
+    );
     await flows(one);
     await flows(far);
     await silent(two);
@@ -170,8 +174,7 @@ describe('faults', { skip, timeout: 180_000 }, () => {
 
   test('a cut holds also while the cable is delayed', async () => {
     await lab.delay('s1', 1);
-    await lab.cut('s1', 'clients', 'to');
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.cut('s1', 'clients', 'to'));
     await silent(one);
   });
 
@@ -183,10 +186,9 @@ describe('faults', { skip, timeout: 180_000 }, () => {
   });
 
   test('a pulled cable', async () => {
-    await lab.unplug('s1');
+    await betweenRequests([one], () => lab.unplug('s1'));
     const carrier = await lab.host('s1').exec(['cat', '/sys/class/net/eth0/carrier']);
     assert.equal(carrier.stdout.trim(), '0');
-    await one.mark('cut');
     await silent(one);
     await lab.heal();
     await flows(one);
@@ -196,13 +198,11 @@ describe('faults', { skip, timeout: 180_000 }, () => {
     const host = lab.host('s1');
     const server = host.processes().find(({ command }) => command.includes('serve'));
     assert.ok(server !== undefined);
-    await lab.pause('s1', [server.id]);
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.pause('s1', [server.id]));
     await silent(one);
     await lab.heal();
     await flows(one);
-    await lab.pause('s1');
-    await one.mark('cut');
+    await betweenRequests([one], () => lab.pause('s1'));
     await silent(one);
     await lab.heal();
     await flows(one);
