@@ -203,6 +203,8 @@ describe('disks with a fault', { skip: cannotMount, timeout: 60_000 }, () => {
     execFileSync('fsfreeze', ['--freeze', dir]);
     ends.push(() => spawnSync('fsfreeze', ['--unfreeze', dir], { stdio: 'ignore' }));
     assert.equal(await disk.next(2), 'down: no answer within 1000 ms');
+    // An answer is seen only while a check waits for it, so the next check must have begun.
+    await delay(300);
     execFileSync('fsfreeze', ['--unfreeze', dir]);
     assert.equal(await disk.next(3), 'up: answers');
     assert.match(String(disk.alerts.at(-1)), /has answered only after \d+ s$/);
