@@ -1,9 +1,11 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import {
-  chmodSync,
+  closeSync,
   existsSync,
+  fchmodSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -149,9 +151,15 @@ export class Host {
 
   writeFile(path: string, content: string | Uint8Array, mode = 0o644): void {
     mkdirSync(dirname(this.path(path)), { recursive: true });
-    writeFileSync(this.path(path), content, { mode });
-    // writeFile applies the mode only to new files, and only after the umask.
-    chmodSync(this.path(path), mode);
+    // A program on the host may remove the file as soon as it exists.
+    const fd = openSync(this.path(path), 'w', mode);
+    try {
+      // open applies the mode only to new files, and only after the umask.
+      fchmodSync(fd, mode);
+      writeFileSync(fd, content);
+    } finally {
+      closeSync(fd);
+    }
   }
 
   readFile(path: string): string {
