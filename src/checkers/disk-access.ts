@@ -45,11 +45,11 @@ export class DiskAccess implements Access {
     return null;
   }
 
-  async ask(request: string, signal: AbortSignal): ReturnType<Access['ask']> {
+  async ask(...question: Parameters<Access['ask']>): ReturnType<Access['ask']> {
     // The monitors of a directory share one process. Its lock must not be on the disk.
     const key = createHash('sha256').update(this.dir).digest('hex').slice(0, 16);
     this.#access ??= systemHelpers.open(['disk', this.dir, join(this.#run, `disk-${key}.lock`)]);
-    const answer = await this.#access.ask(request, signal);
+    const answer = await this.#access.ask(...question);
     const mount = this.#mounts.find(({ id }) => Number(id) === answer?.numbers[mountIdAt]);
     // Only the first answer counts for where symbolic links lead, because others than root may change them later.
     if (mount !== undefined && (!this.#hasAnswered || isBelow(this.dir, mount.point))) {

@@ -76,6 +76,11 @@ interface Helped {
 function startHelped(config: Config<'disk' | 'userspace'>, helped: Helped): Checker {
   const { resource, deps, access, what, judge } = helped;
   let late: { readonly text: string; readonly atMs: number } | null = null;
+  const noteIfLate = ({ tookMs }: Answer): void => {
+    if (tookMs <= config.timeoutMs) return;
+    const text = `${what} has answered only after ${Math.round(tookMs / 1000)} s`;
+    late = { text, atMs: deps.timers.nowMs() };
+  };
   const probe: Probe = async (signal) => {
     const known = helped.known?.() ?? null;
     if (known !== null) {
@@ -85,23 +90,18 @@ function startHelped(config: Config<'disk' | 'userspace'>, helped: Helped): Chec
     let answer: Answer | null;
     const other = helped.alert?.() ?? null;
     try {
-      answer = await access.ask('w', signal);
+      answer = await access.ask('w', signal, noteIfLate);
     } catch (error) {
       deps.warn(resource, `cannot be checked: ${String(error)}`);
       return undefined;
     }
     if (answer === null) return undefined;
-    const nowMs = deps.timers.nowMs();
-    if (answer.tookMs > config.timeoutMs) {
-      const seconds = Math.round(answer.tookMs / 1000);
-      late = { text: `${what} has answered only after ${seconds} s`, atMs: nowMs };
-    }
     const why = judge(answer);
     if (why !== null && helped.isConclusive?.(answer) === false) {
       deps.warn(resource, `cannot be checked: ${why}`);
       return undefined;
     }
-    const isRecent = late !== null && nowMs - late.atMs < lateAlertMs;
+    const isRecent = late !== null && deps.timers.nowMs() - late.atMs < lateAlertMs;
     deps.warn(resource, why ?? other ?? (isRecent ? (late?.text ?? null) : null));
     return why;
   };

@@ -73,9 +73,13 @@ class Helper {
 export interface Access {
   /**
    * Sends a request, a single character. Resolves to null if the signal aborts first. Rejects if the helper could not
-   * run.
+   * run. `onAnswer` also gets an answer that arrives after the abort.
    */
-  ask(request: string, signal: AbortSignal): Promise<Answer | null>;
+  ask(
+    request: string,
+    signal: AbortSignal,
+    onAnswer?: (answer: Answer) => void,
+  ): Promise<Answer | null>;
   close(): void;
 }
 
@@ -96,11 +100,13 @@ export class Helpers {
       return next;
     };
     return {
-      ask: (request, signal) => {
+      ask: (request, signal, onAnswer) => {
         const aborted = new Promise<null>((resolve) => {
           signal.addEventListener('abort', () => resolve(null), { once: true });
         });
-        return Promise.race([helper().ask(request), aborted]);
+        const answer = helper().ask(request);
+        answer.then(onAnswer, () => undefined);
+        return Promise.race([answer, aborted]);
       },
       close: () => {
         if (used === null) return;

@@ -189,26 +189,40 @@ describe('disks with a fault', { skip: cannotMount, timeout: 60_000 }, () => {
     assert.notEqual(work(dir), 0);
   });
 
-  test('a late answer is reported as such, and a disk that became read-only as a failure', async (t) => {
-    const { dir, start, mount, helpers, ends } = world(t);
-    const image = `${dir}.img`;
+  function smallDisk(t: TestContext) {
+    const made = world(t);
+    const image = `${made.dir}.img`;
     execFileSync('truncate', ['-s', '16M', image]);
     execFileSync('mkfs.ext4', ['-q', '-m', '0', image]);
-    mount(['-o', 'loop', image]);
-    const disk = start({ kind: 'disk', timeoutMs: 1000 });
+    made.mount(['-o', 'loop', image]);
+    return made;
+  }
+
+  for (const [when, intervalMs] of [
+    ['during the next check', 50],
+    ['between two checks', 2500],
+  ] as const) {
+    test(`a late answer is reported as such if it arrives ${when}`, async (t) => {
+      const { dir, start, helpers, ends } = smallDisk(t);
+      const disk = start({ kind: 'disk', timeoutMs: 1000, intervalMs });
+      assert.equal(await disk.next(1), 'up: answers');
+      execFileSync('fsfreeze', ['--freeze', dir]);
+      ends.push(() => spawnSync('fsfreeze', ['--unfreeze', dir], { stdio: 'ignore' }));
+      assert.equal(await disk.next(2), 'down: no answer within 1000 ms');
+      await delay(300);
+      execFileSync('fsfreeze', ['--unfreeze', dir]);
+      assert.equal(await disk.next(3), 'up: answers');
+      assert.match(String(disk.alerts.at(-1)), /has answered only after \d+ s$/);
+      assert.equal(await helpers(), 1);
+    });
+  }
+
+  test('a disk that became read-only is a failure, but a full one is not', async (t) => {
+    const { dir, start } = smallDisk(t);
+    const disk = start({ kind: 'disk', timeoutMs: 60_000 });
     const filesystem = start({ kind: 'filesystem', warnPercent: 90 });
     assert.equal(await disk.next(1), 'up: answers');
     assert.equal(await filesystem.next(1), 'up: answers');
-
-    execFileSync('fsfreeze', ['--freeze', dir]);
-    ends.push(() => spawnSync('fsfreeze', ['--unfreeze', dir], { stdio: 'ignore' }));
-    assert.equal(await disk.next(2), 'down: no answer within 1000 ms');
-    // An answer is seen only while a check waits for it, so the next check must have begun.
-    await delay(300);
-    execFileSync('fsfreeze', ['--unfreeze', dir]);
-    assert.equal(await disk.next(3), 'up: answers');
-    assert.match(String(disk.alerts.at(-1)), /has answered only after \d+ s$/);
-    assert.equal(await helpers(), 1);
 
     const fill = spawnSync('dd', ['if=/dev/zero', `of=${dir}/fill`, 'bs=64k'], { stdio: 'ignore' });
     assert.equal(fill.status, 1, 'the disk is full');
@@ -217,7 +231,7 @@ describe('disks with a fault', { skip: cannotMount, timeout: 60_000 }, () => {
     await eventually(() => filesystem.alerts.at(-1) === '100 % of its space is used', 'the alert');
 
     execFileSync('mount', ['-o', 'remount,ro', dir]);
-    assert.match(await disk.next(4), /^down: open in .*: EROFS$/, 'a full disk was no failure');
+    assert.match(await disk.next(2), /^down: open in .*: EROFS$/, 'a full disk was no failure');
     assert.equal(await filesystem.next(2), `down: ${dir} has become read-only`);
   });
 });
