@@ -17,7 +17,7 @@ import { machine, vmFolder } from './qemu.ts';
 const built = join(packageRoot, 'build/Release');
 const objects = readdirSync(built).filter((name) => name.endsWith('.bpf.o'));
 
-const init = `#!/bin/sh
+const check = `#!/bin/sh
 echo "Linux $(uname -r)"
 load() {
   if bpftool prog loadall $1 /pins/\${1%%.*} 2>log; then
@@ -48,6 +48,12 @@ echo >/tmpfs/in/key; echo >/tmpfs/old; busybox ln -s in/key /tmpfs/link
   busybox rm /lock
 } | ./holdfast-observer /lock /cgroup2 observer.bpf.o ${hooks.join(' ')}
 busybox cat /accesses
+`;
+
+const init = `#!/bin/sh
+# The emulated serial port loses a character now and then, so the report is sent twice.
+/check 2>&1 | busybox tee /report
+busybox cat /report
 # This waits until the console has sent everything.
 stty sane
 `;
@@ -72,7 +78,8 @@ describe("the verifiers of Debian's kernels", { concurrency: true }, () => {
     for (const name of [...objects, 'holdfast-observer'])
       copyFileSync(join(built, name), join(folder, name));
     compileBpf('unchecked', folder);
-    writeFileSync(join(folder, 'init'), init, { mode: 0o755 });
+    for (const [name, script] of Object.entries({ check, init }))
+      writeFileSync(join(folder, name), script, { mode: 0o755 });
     execFileSync('sh', ['-ec', pack, 'sh', join(vmFolder, 'kernels')], { cwd: folder });
   });
   after(() => rmSync(folder, { recursive: true }));
