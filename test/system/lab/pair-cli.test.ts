@@ -215,7 +215,10 @@ test('verify waits for engines that are slow to reconnect', {
   ]);
   await cluster.cli(b, ['start', name]);
   await pair.settled();
-  assert.notEqual((await pair.status(a)).replica?.peerState, 'connected');
+  // The agent may show the new state before it has heard that the old connection has ended.
+  await eventually('the engines to be apart', async () =>
+    (await pair.status(a)).replica?.peerState === 'connected' ? null : true,
+  );
   const heal = delay(3500).then(() => b.exec(['nft', 'delete table inet slow']));
   const [{ differences }] = await Promise.all([cluster.client(a).verify(name), heal]);
   assert.deepEqual(differences, []);
