@@ -207,4 +207,27 @@ describe('the package on the two servers of a farm', { skip }, () => {
     await untilReady(one, 'UP');
     assert.equal((await one.sh(`ls -A ${base}/releases`)).split('\n').length, 2);
   });
+
+  test('after a power cut during the unpacking, the server serves on, and dpkg installs what apt refuses', async () => {
+    const stalled = '[ "$1" != --fsys-tarfile ] || { touch /run/unpacking; exec sleep 600; }';
+    const program = '/usr/local/sbin/dpkg-deb';
+    one.writeFile(program, `#!/bin/sh\n${stalled}\nexec /usr/bin/dpkg-deb "$@"\n`, 0o755);
+    const update = await one.spawn(['dpkg', '-i', deb()], { stdio: 'ignore' });
+    await eventually('the unpacking', async () => one.exists('/run/unpacking') || null, 120_000);
+    await one.sh(`rm ${program}`);
+    await one.power();
+    await update.ended;
+    await one.boot();
+    await untilReady(one, 'UP');
+    await untilAgent(one, nextVersion);
+
+    await one.sh('dpkg --configure -a');
+    assert.equal(await packageState(one), 'half-installed');
+    const { said } = await one.attempt(`apt-get install -y --allow-downgrades ${deb()}`);
+    assert.match(said, /can't find an archive/);
+    await one.sh(`dpkg -i ${deb()}`);
+    assert.equal(await one.sh('dpkg --verify holdfast'), '');
+    await untilAgent(one, thisVersion);
+    await untilReady(one, 'UP');
+  });
 });

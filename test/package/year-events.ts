@@ -75,10 +75,15 @@ const patch = ({ server }: Scene): Step[] => [
 function update({ world, server }: Scene): Step[] {
   const version = world.version === thisVersion ? nextVersion : thisVersion;
   world.version = version;
-  const install = (file: string) => apt(`--allow-downgrades --reinstall ${file}`);
+  // After a power cut during the unpacking, apt refuses the file, so the manual has dpkg install it.
+  const install = (name: 'holdfast' | 'holdfast-witness'): string => {
+    const file = deb(version, name);
+    const mend = `if dpkg -s ${name} | grep -q '^Status:.* reinstreq '; then dpkg -i ${file}; fi`;
+    return `${mend}; ${apt(`--allow-downgrades --reinstall ${file}`)}`;
+  };
   return [
-    ...[server, world.other(server)].map((each) => command(each, 10, install(deb(version)))),
-    command(world.witness, 2, install(deb(version, 'holdfast-witness'))),
+    ...[server, world.other(server)].map((each) => command(each, 10, install('holdfast'))),
+    command(world.witness, 2, install('holdfast-witness')),
     command(server, 60, "holdfast upgrade -H '*'"),
     ...modules.map((name) => command(server, 1, `holdfast module update ${name} -H '*'`)),
     step('compare the versions', 0, async () => {
