@@ -3,7 +3,14 @@ import assert from 'node:assert/strict';
 import type { Backup } from '../../src/contract/backup.ts';
 import { eventually } from '../support/lab/support.ts';
 import { composeUp, webImage } from './docker-world.ts';
-import { type DebianServer, deb, nextVersion, thisVersion, token } from './servers.ts';
+import {
+  type DebianServer,
+  deb,
+  nextVersion,
+  type PackageName,
+  thisVersion,
+  token,
+} from './servers.ts';
 import type { Clients } from './year-clients.ts';
 import { type Mirror, moduleOn, modules, patienceMs, type, type YearWorld } from './year-world.ts';
 
@@ -76,7 +83,7 @@ function update({ world, server }: Scene): Step[] {
   const version = world.version === thisVersion ? nextVersion : thisVersion;
   world.version = version;
   // After a power cut during the unpacking, apt refuses the file, so the manual has dpkg install it.
-  const install = (name: 'holdfast' | 'holdfast-witness'): string => {
+  const install = (name: PackageName): string => {
     const file = deb(version, name);
     const mend = `if dpkg -s ${name} | grep -q '^Status:.* reinstreq '; then dpkg -i ${file}; fi`;
     return `${mend}; ${apt(`--allow-downgrades --reinstall ${file}`)}`;
