@@ -220,6 +220,10 @@ describe('the package on the two servers of a farm', { skip }, () => {
     await one.boot();
     await untilReady(one, 'UP');
     await untilAgent(one, nextVersion);
+    // From here on, every answer comes from the server with the half-installed package.
+    await other.power();
+    assert.ok(clients !== undefined);
+    await everybody(clients);
 
     await one.sh('dpkg --configure -a');
     assert.equal(await packageState(one), 'half-installed');
@@ -228,6 +232,6 @@ describe('the package on the two servers of a farm', { skip }, () => {
     await one.sh(`dpkg -i ${deb()}`);
     assert.equal(await one.sh('dpkg --verify holdfast'), '');
     await untilAgent(one, thisVersion);
-    await untilReady(one, 'UP');
+    await everybody(clients);
   });
 });
