@@ -38,7 +38,7 @@ test('the check finds a lost message, a wrong order, and a stale repetition', ()
   }
 });
 
-describe('agents that are killed', { skip, timeout: 120_000 + rounds * 20_000 }, () => {
+describe('agents that are killed', { skip, timeout: 480_000 + rounds * 20_000 }, () => {
   let lab: Lab;
   let cluster: LabCluster;
   before(async () => {

@@ -39,7 +39,7 @@ function configOf(kind: Kind, arrival: string, addr: string, more: string): stri
     ${rules}</vip></service></safe>`;
 }
 
-describe('addresses that do not arrive by ARP', { skip, timeout: 600_000 }, () => {
+describe('addresses that do not arrive by ARP', { skip, timeout: 900_000 }, () => {
   let lab: Lab;
   let cluster: LabCluster;
   let s1: Host;

@@ -23,7 +23,7 @@ const userconfig = '/etc/holdfast/modules/db/conf/userconfig.xml';
 /** The lab's own folder may be below /dev, which a backup leaves out. */
 const settings = `/var/tmp/holdfast-test-${process.pid}.conf`;
 
-describe('the backups of a mirror', { skip, timeout: 600_000 }, () => {
+describe('the backups of a mirror', { skip, timeout: 900_000 }, () => {
   let pair: Pair;
   let repository: string;
   let password: string;

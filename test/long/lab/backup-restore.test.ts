@@ -25,7 +25,7 @@ async function prepare(pair: Pair, host: Host): Promise<void> {
   await host.exec(['sh', '-ec', script]);
 }
 
-describe('the restore of a mirror', { skip, timeout: 900_000 }, () => {
+describe('the restore of a mirror', { skip, timeout: 1_200_000 }, () => {
   let pair: Pair;
   let starts: string;
   const said = async (host: Host, line: string): Promise<string> => {

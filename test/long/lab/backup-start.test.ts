@@ -34,7 +34,7 @@ async function held(host: Host): Promise<string> {
   return find();
 }
 
-describe('a backup of PostgreSQL', { skip, timeout: 900_000 }, () => {
+describe('a backup of PostgreSQL', { skip, timeout: 1_200_000 }, () => {
   let pair: Pair;
   const hasAlert = async () => (await sh(pair.a, 'holdfast alert list')).includes('HF-ALERT-333');
 

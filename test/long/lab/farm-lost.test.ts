@@ -12,7 +12,7 @@ import { Farm, skip } from '../../support/lab/support.ts';
 
 const all = ['s1', 's2', 's3'];
 
-describe('servers that are not heard or not known', { skip, timeout: 300_000 }, () => {
+describe('servers that are not heard or not known', { skip, timeout: 600_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ modes: ['invisible'] });

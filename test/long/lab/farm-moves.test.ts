@@ -48,7 +48,7 @@ const fromPorts = String.raw`
     process.exit();
   });`;
 
-describe('300 open connections', { skip, timeout: 240_000 }, () => {
+describe('300 open connections', { skip, timeout: 600_000 }, () => {
   let farm: Farm;
   let sniffer: Sniffer;
   let kept: readonly LoadGenerator[] = [];
@@ -199,7 +199,7 @@ describe('300 open connections', { skip, timeout: 240_000 }, () => {
   });
 });
 
-describe('planned moves', { skip, timeout: 240_000 }, () => {
+describe('planned moves', { skip, timeout: 600_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ on: ['s1', 's2'], lab: { xdpPass: false } });

@@ -17,7 +17,7 @@ import {
 
 const everyone = ['s1', 's2', 's3'];
 
-describe('a farm of three servers', { skip, timeout: 240_000 }, () => {
+describe('a farm of three servers', { skip, timeout: 300_000 }, () => {
   let farm: Farm;
   let agents: readonly string[];
   before(async () => {

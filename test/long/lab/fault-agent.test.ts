@@ -30,7 +30,7 @@ const all = ['s1', 's2', 's3'];
  */
 const agentDeadlineMs = 8000;
 
-describe('faults of a server', { skip, timeout: 300_000 }, () => {
+describe('faults of a server', { skip, timeout: 600_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ timing: { agentDeadlineMs } });

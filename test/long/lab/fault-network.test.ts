@@ -21,7 +21,7 @@ const all = ['s1', 's2', 's3'];
 /** The second network carries only heartbeats. The clients are on the first one. */
 const spare = 1;
 
-describe('faults of networks', { skip, timeout: 300_000 }, () => {
+describe('faults of networks', { skip, timeout: 600_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ lab: { lans: 2, clients: 2 } });

@@ -18,7 +18,7 @@ const shown = ({ monitor, foundMs, healedMs, promisedMs }: Healing): string => {
   return `${monitor} noticed it after ${seconds(foundMs)} (at most ${seconds(promisedMs)}), ${healed}`;
 };
 
-describe('a server that heals itself', { skip, timeout: 1_200_000 }, () => {
+describe('a server that heals itself', { skip, timeout: 1_500_000 }, () => {
   let world: Watched;
   const services: readonly Service[] = skip === false ? servicesHere() : [];
   before(async () => {

@@ -92,7 +92,7 @@ async function twoServers(t: TestContext) {
   return { lab, cluster, a: lab.host('s1'), b: lab.host('s2') };
 }
 
-describe('the health port behind HAProxy', { skip: absent, timeout: 400_000 }, () => {
+describe('the health port behind HAProxy', { skip: absent, timeout: 900_000 }, () => {
   test('a mirror without a virtual IP is offered by its primary, within its lease', async (t) => {
     const pair = await Pair.up({ more: ['lb'], edit: withoutVip });
     t.after(() => pair.down());

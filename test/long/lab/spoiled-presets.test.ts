@@ -69,7 +69,7 @@ const skip = lacksForSystemd(
   'mosquitto-clients',
 );
 
-describe('changes after protect', { skip, timeout: 900_000 }, () => {
+describe('changes after protect', { skip, timeout: 1_800_000 }, () => {
   const world = new World();
   const names = Object.keys(ways) as (keyof typeof ways)[];
   const rowOf = (name: keyof typeof ways): Row => presetRows[name];

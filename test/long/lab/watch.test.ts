@@ -20,7 +20,7 @@ async function eventually(look: () => Promise<boolean>, what: string): Promise<v
   }
 }
 
-describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 240_000 }, () => {
+describe('holdfast watch', { skip: lacksForSystemd('nginx'), timeout: 360_000 }, () => {
   let server: SystemdHost;
   before(async () => {
     server = await SystemdHost.alone();

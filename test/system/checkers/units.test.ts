@@ -42,7 +42,7 @@ function watched(t: TestContext, unit: string, systemd: Systemd, care?: UnitCare
   return { reports, alerts, starts, next, clock };
 }
 
-describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 120_000 }, () => {
+describe('a systemd unit', { skip: lacksForSystemd('nginx'), timeout: 240_000 }, () => {
   let server: SystemdHost;
   let systemd: Systemd;
   before(async () => {

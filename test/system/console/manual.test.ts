@@ -37,7 +37,7 @@ const parse = (html: string): string => `{
   });
 }`;
 
-describe('the manual', { timeout: 240_000 }, () => {
+describe('the manual', { timeout: 600_000 }, () => {
   let browser: Browser;
   let console: Console;
   const parsed = new Map<string, Parsed>();

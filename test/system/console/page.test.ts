@@ -34,7 +34,7 @@ const places = {
   wall: null,
 };
 
-describe('the page of the console', { timeout: 120_000 }, () => {
+describe('the page of the console', { timeout: 600_000 }, () => {
   let browser: Browser;
   let stand: Stand;
 

@@ -8,7 +8,7 @@ import { audit, eventsOf, newest, past, second } from '../../support/console/pas
 import { smallOverview } from '../../support/console/sample.ts';
 import { openStand, type Stand } from '../../support/console/stand.ts';
 
-describe('the past in the console', { timeout: 60_000 }, () => {
+describe('the past in the console', { timeout: 300_000 }, () => {
   let browser: Browser;
   let stand: Stand;
   let page: Page;

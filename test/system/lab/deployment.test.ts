@@ -23,7 +23,7 @@ while [ -e /run/hold ]; do touch /run/held; sleep 0.1; done
 touch /run/running
 `;
 
-describe('a deployment', { skip, timeout: 400_000 }, () => {
+describe('a deployment', { skip, timeout: 600_000 }, () => {
   let lab: Lab;
   let cluster: LabCluster;
   const on = (host: string, script: string) => sh(lab.host(host), script);

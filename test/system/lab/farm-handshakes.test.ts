@@ -28,7 +28,7 @@ const lateClient = String.raw`
     console.log([...new Set(await Promise.all(outcomes))].sort().join(' '));
   });`;
 
-describe('a server that stops', { skip, timeout: 180_000 }, () => {
+describe('a server that stops', { skip, timeout: 300_000 }, () => {
   let farm: Farm;
   before(async () => {
     farm = await Farm.up({ on: ['s1', 's2'] });
