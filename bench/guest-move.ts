@@ -16,8 +16,8 @@ interface Pauses {
   readonly swap: readonly number[];
 }
 
-/** The guest's kernel and its database need this much. */
-const ownMiB = 192;
+/** The guest's kernel and its database need this much. With less, a guest of 2 GiB thrashes. */
+const ownMiB = 256;
 
 const diskJobs = {
   '4 KiB, each flushed': '-w -s 4k -d 1 --flush-interval=1 -c 2000',
