@@ -1,4 +1,5 @@
 /** Tells losses that a stall of the test's machine explains from those that it does not. */
+import { existsSync, readFileSync } from 'node:fs';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
 import { Inconclusive } from '../inconclusive.ts';
 
@@ -15,6 +16,13 @@ async function stallsOf(cluster: LabCluster): Promise<number> {
   return late.reduce((sum, [, count]) => sum + count, 0);
 }
 
+/** Returns how long processes have waited for a disk, and how long for a processor, if the kernel counts that. */
+function waitedMs(): number[] {
+  return ['/proc/pressure/io', '/proc/pressure/cpu']
+    .filter((file) => existsSync(file))
+    .map((file) => Number(/^some .*total=(\d+)/.exec(readFileSync(file, 'utf8'))?.[1]) / 1000);
+}
+
 export interface Stalls {
   /** Returns whether the machine has stalled since the watch began. */
   occurred(): Promise<boolean>;
@@ -22,9 +30,16 @@ export interface Stalls {
   excuse(check: () => unknown): Promise<void>;
 }
 
-export async function watchStalls(cluster: LabCluster): Promise<Stalls> {
+/**
+ * A heartbeat thread has real-time priority and locked memory, so it stays punctual while an agent waits for a disk
+ * or a processor. A test that fails if an agent is away for `agentMs` passes that time, and such waits then count too.
+ */
+export async function watchStalls(cluster: LabCluster, agentMs = Infinity): Promise<Stalls> {
   const before = await stallsOf(cluster);
-  const occurred = async () => (await stallsOf(cluster)) > before;
+  const waitedBefore = waitedMs();
+  const hasWaited = () =>
+    waitedMs().some((ms, index) => ms - (waitedBefore[index] ?? ms) >= agentMs);
+  const occurred = async () => hasWaited() || (await stallsOf(cluster)) > before;
   return {
     occurred,
     async excuse(check) {

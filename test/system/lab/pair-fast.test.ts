@@ -38,7 +38,7 @@ describe('a mirror with the times of the profile fast', { skip, timeout: 180_000
       const { lease } = (await pair.status(a)).pair ?? {};
       return lease?.rule === 'own' && lease.held ? true : null;
     });
-    const stalls = await watchStalls(cluster);
+    const stalls = await watchStalls(cluster, 300);
     const since = (await cluster.client(a).events({ module, limit: 1 })).at(-1)?.seq ?? 0;
     const load = await lab.load({
       kind: 'tcp',
